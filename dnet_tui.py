@@ -1,6 +1,6 @@
-"""The command ``dnet-tui``: loads the two packages beside this file, and starts them.
+"""Entry point of ``dnet-tui``: loads the two packages next to this file and starts the program.
 
-``tui`` and ``backends`` are common names, and folders on the user's ``PYTHONPATH`` come first in a plain import.
+``tui`` and ``backends`` are common names, and a plain import would prefer directories on the user's ``PYTHONPATH``.
 """
 
 from __future__ import annotations
@@ -25,8 +25,10 @@ def main() -> int:
 
 
 def _drop_relative_imports() -> None:
-    """Imports nothing from the current directory, which ``python -m`` and an empty or relative entry of ``PYTHONPATH``
-    put before the standard library."""
+    """Removes the current directory from ``sys.path``.
+
+    ``python -m`` and empty or relative ``PYTHONPATH`` entries put it ahead of the standard library.
+    """
     try:
         relative = {
             os.path.abspath(entry) for entry in (".", *os.environ.get("PYTHONPATH", "").split(":")) if entry[:1] != "/"
@@ -50,9 +52,11 @@ def _load(package: str) -> None:
 
 
 def _cache_bytecode() -> None:
-    """Keeps compiled modules in the user's cache if the installer compiled none, as uv, and Python cannot keep them
-    beside their sources. Else each start would compile all anew."""
-    # No start imports this module: only an installer compiles it.
+    """Caches bytecode in the user's cache directory, to avoid recompiling on every start.
+
+    This applies only if the installer compiled nothing (as with uv) and Python cannot write next to the sources.
+    """
+    # This module is never imported at startup, so only an installer would have compiled it.
     if os.path.exists(cache_from_source(os.path.join(_HERE, "tui", "__main__.py"))) or sys.pycache_prefix:
         return
     if os.access(os.path.join(_HERE, "tui"), os.W_OK) and not sys.dont_write_bytecode:

@@ -32,23 +32,22 @@ Filters = Mapping[str, Sequence[str]]
 
 
 class SharedConnection(Protocol):
-    """Connection that carries all requests and streams to an engine, as SSH does: its capacity is limited."""
+    """Connection with limited capacity that multiplexes all requests and streams to an engine, such as SSH."""
 
     @property
     def saturation_reason(self) -> str:
-        """Reason why no further stream can be opened although it is up, as a part of a sentence; empty where one
-        can."""
+        """Why no more streams can be opened although the connection is up (a sentence fragment); empty if they can."""
 
     @property
     def received(self) -> int:
-        """Bytes received, incomplete answers included; 0 where that is not known."""
+        """Bytes received, including partial responses; 0 if unknown."""
 
     def starved(self, since: float) -> bool:
-        """Tells whether a request found no capacity since then (monotonic seconds) although the connection was up."""
+        """Returns whether a request was denied capacity on the open connection after ``since`` (monotonic seconds)."""
 
 
 class Transport(Protocol):
-    """Relay of an endpoint to a private unix socket, so that streams, exec and cancel have one code path."""
+    """Relays an endpoint to a private unix socket, so that streams, exec and cancellation share one code path."""
 
     @property
     def endpoint(self) -> str:
@@ -56,16 +55,16 @@ class Transport(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """Connection below it, if its capacity is limited."""
+        """The underlying connection, if its capacity is limited."""
 
     async def open(self) -> str:
-        """Returns the path of a unix socket that reaches the engine; may be called again after a loss.
+        """Returns the path of a unix socket that reaches the engine. May be called again after a disconnect.
 
         Raises ``Unreachable`` or ``PermissionRefused``.
         """
 
     async def close(self) -> None:
-        """Ends the relay and removes the files of ``open``."""
+        """Stops the relay and removes the files that ``open`` created."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +78,7 @@ class LogOptions:
     details: bool = False
 
 
-#: Stream of the engine's own messages in a log: why a part of it is missing, or why it ends.
+#: Stream name for the engine's own messages in a log, which explain a gap or why the log ends.
 ENGINE = "engine"
 
 
@@ -94,7 +93,7 @@ class LogLine:
     source: str = ""
     node_id: str = ""
     nanos: int = field(default=0, compare=False)
-    """Nanoseconds of ``time``'s second, for the order of lines that a float cannot distinguish."""
+    """Nanosecond part of ``time``; orders lines that a float cannot distinguish."""
 
 
 class LogBatch(Struct, frozen=True):
@@ -106,7 +105,7 @@ class LogBatch(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class ExecRequest:
-    """Command to run in a container. An empty ``command`` asks for a shell: bash, ash, then sh."""
+    """Command to run in a container. An empty ``command`` starts a shell: bash, ash, then sh."""
 
     command: tuple[str, ...] = ()
     tty: bool = True
@@ -116,27 +115,29 @@ class ExecRequest:
     env: tuple[str, ...] = ()
     privileged: bool = False
     size: tuple[int, int] = (80, 24)
-    """(columns, rows) at the start."""
+    """Initial (columns, rows)."""
     tools: str | None = None
-    """Image whose programs are used, in the container's network only; empty for those of its node. ``None`` runs it in
-    the container itself."""
+    """Image that supplies the tools, run in the container's network namespace only.
+
+    Empty uses the node's tools; ``None`` runs the command in the container itself.
+    """
 
 
 class ExecSession(Protocol):
-    """Running command. Bytes both ways; nothing is decoded."""
+    """A running command. Input and output are raw bytes."""
 
     @property
     def command(self) -> tuple[str, ...]:
-        """Command that was started: the shell that was found, if one was searched for."""
+        """The command that was started, or the shell that was detected."""
 
     async def read(self) -> bytes:
         """Returns the next bytes of its output (stdout and stderr); ``b""`` at the end."""
 
     async def write(self, data: bytes) -> None:
-        """Sends input; waits while the other side does not take it."""
+        """Sends input; waits while the other side is not reading."""
 
     async def write_eof(self) -> None:
-        """Closes its input only."""
+        """Closes stdin only."""
 
     async def resize(self, columns: int, rows: int) -> None:
         """Sets the window size; ignores errors, since the command may just have ended."""
@@ -145,7 +146,7 @@ class ExecSession(Protocol):
         """Waits for its exit code."""
 
     async def close(self) -> None:
-        """Drops the connection. The command gets a hang-up where it has a terminal."""
+        """Closes the connection. A command with a terminal receives SIGHUP."""
 
 
 class EngineSession(ExecSession, Protocol):
@@ -165,14 +166,14 @@ class Completed(Struct, frozen=True):
 
 
 class PathStat(Struct, frozen=True):
-    """What is at a path in a container."""
+    """File status of a path in a container."""
 
     size: int = 0
     is_folder: bool = False
     target: str = ""
-    """Path that a link leads to; empty for all else."""
+    """Target of a symbolic link; otherwise empty."""
     changed: str = ""
-    """Time of its last change, as the engine writes it: another one tells that somebody changed it."""
+    """Modification time in the engine's format; used to detect changes by others."""
     is_special: bool = False
     """True for a device, pipe or socket."""
     mode: int = 0
@@ -180,7 +181,7 @@ class PathStat(Struct, frozen=True):
 
 
 class Engine(Protocol):
-    """Docker engine. Every call has a time limit and raises only ``backends.errors``."""
+    """Docker engine. Every call has a timeout and raises only ``backends.errors``."""
 
     @property
     def endpoint(self) -> str:
@@ -192,20 +193,23 @@ class Engine(Protocol):
 
     @property
     def shared(self) -> SharedConnection | None:
-        """Connection of its transport, if its capacity is limited."""
+        """The transport's connection, if its capacity is limited."""
 
     @property
     def budget(self) -> Budget:
         """Requests and bytes so far."""
 
     def report_slow(self, since: float) -> None:
-        """Reports that its connection has been slow since then (monotonic seconds): no time limit counts that time."""
+        """Reports that the connection has been slow from ``since`` (monotonic seconds).
+
+        Timeouts exclude that period.
+        """
 
     async def accepts_connections(self) -> bool:
-        """Tells whether it takes new connections. An engine that is being stopped still answers on open ones."""
+        """Returns whether new connections are accepted. An engine that is stopping still responds on open ones."""
 
     async def connect(self) -> None:
-        """Opens the transport and negotiates the API version; again after a loss."""
+        """Opens the transport and negotiates the API version. Call it again after a disconnect."""
 
     async def info(self) -> EngineInfo:
         """Fetches ``GET /info`` and ``GET /version`` as one value."""
@@ -217,7 +221,7 @@ class Engine(Protocol):
         """Lists all objects of a kind; services with their counts, containers including stopped ones."""
 
     async def inspect(self, key: Key) -> Json:
-        """Fetches the engine's whole JSON of one object (networks verbose, services without inserted defaults)."""
+        """Fetches the full JSON of an object (networks verbose, services without inserted defaults)."""
 
     async def network(self, network_id: str) -> Value:
         """Fetches one ``Network`` with its endpoints and peers, as far as this engine knows them."""
@@ -232,11 +236,13 @@ class Engine(Protocol):
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Sends a raw request below the version prefix; all changes are made this way. Bytes are sent as they are."""
+        """Sends a raw request under the API version prefix; all changes use this. A bytes body is sent unmodified."""
 
     def events(self, since: float | None = None) -> AbstractAsyncContextManager[AsyncIterator[Sequence[Event]]]:
-        """Streams events in batches, first those after ``since``. The iterator raises ``Disconnected`` when the stream
-        ends for any reason but leaving the context."""
+        """Streams events in batches, replaying those after ``since`` first.
+
+        The iterator raises ``Disconnected`` if the stream ends before the context is exited.
+        """
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
         """Streams log lines of a container, task or service. Ends normally when the log does."""
@@ -247,37 +253,41 @@ class Engine(Protocol):
     def progress(
         self, path: str, headers: Mapping[str, str] | None = None
     ) -> AbstractAsyncContextManager[AsyncIterator[Sequence[Json]]]:
-        """Sends a ``POST`` that the engine answers line by line until it is done: a pull. It ends with the context,
-        and raises the error that a line tells."""
+        """Sends a ``POST`` with a streamed response, such as a pull.
+
+        The request ends with the context. An error reported in the stream is raised.
+        """
 
     async def exec(self, container_id: str, request: ExecRequest) -> EngineSession:
-        """Starts a command; raises ``NoShell`` (see ``backends.engine.exec``) where none was found."""
+        """Starts a command. Raises ``NoShell`` (see ``backends.engine.exec``) if no shell was found."""
 
     async def attach(self, container_id: str) -> EngineSession:
-        """Starts a container that was created for this; it is removed with the session."""
+        """Starts and attaches to a temporary container, which is removed when the session closes."""
 
     async def path_stat(self, container_id: str, path: str) -> PathStat | None:
-        """Looks up a path in a container; ``None`` where there is nothing."""
+        """Returns the status of a path in a container, or ``None`` if it does not exist."""
 
     async def read_files(self, container_id: str, path: str, take: Callable[[BinaryIO], _T]) -> _T:
-        """Runs ``take`` on the tar stream of a file or folder, in a thread; what it leaves is not sent."""
+        """Calls ``take`` in a thread with the tar stream of a file or directory. Unread data is not transferred."""
 
     async def write_files(
         self, container_id: str, folder: str, give: Callable[[BinaryIO], None], *, over_folders: bool = False
     ) -> None:
-        """Unpacks in a folder of a container what ``give`` writes as a tar stream, in a thread. Only with
-        ``over_folders`` may a file take the place of a folder."""
+        """Extracts the tar stream that ``give`` writes, in a thread, into a container directory.
+
+        A file may replace a directory only with ``over_folders``.
+        """
 
     async def aclose(self) -> None:
-        """Ends all streams and the transport. Never hangs."""
+        """Closes all streams and the transport. Never hangs."""
 
 
 @dataclass(frozen=True, slots=True)
 class Interest:
-    """Data that the screen needs now; the feeds spend their request budget on it.
+    """Data that the screen currently needs; the feeds spend their request budget on it.
 
-    ``kinds`` are wanted whole and fresh; ``services`` are the ids whose tasks are on screen; ``networks`` the ids whose
-    endpoints are on screen.
+    ``kinds`` must be complete and up to date. ``services`` and ``networks`` are the IDs whose tasks and endpoints are
+    on screen.
     """
 
     kinds: frozenset[Kind] = frozenset()
@@ -286,10 +296,12 @@ class Interest:
     load: bool = False
     """Whether CPU, memory, network and disk are on screen."""
     visible: frozenset[str] = frozenset()
-    """Containers and nodes on screen, by their names in ``NodeLoad``. Their load is remembered for longer, and they are
-    asked for first where not all can be."""
+    """Containers and nodes on screen, by their names in ``NodeLoad``.
+
+    Their load history is kept longer, and they have priority when not all can be sampled.
+    """
     all_load: bool = False
-    """Whether a script waits for the load of every container, however dear that is."""
+    """Whether a script needs the load of every container, whatever the cost."""
     traffic: bool = False
     """Whether connections are on screen."""
     processes: str = ""
@@ -297,8 +309,7 @@ class Interest:
 
 
 class EventLog(Protocol):
-    """Bounded history of events, oldest first. ``total`` counts all events ever added, so that a reader who remembers
-    it can ask for new ones."""
+    """Bounded event history, oldest first. A reader can save ``total`` to request only newer events later."""
 
     @property
     def total(self) -> int:
@@ -308,59 +319,59 @@ class EventLog(Protocol):
         """Returns the newest ``count`` events, oldest first."""
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since ``total`` was read, as far as they are still kept."""
+        """Returns the events added since ``total`` was read, if they are still in the buffer."""
 
 
 class Budget(Struct, frozen=True):
-    """Requests to an engine since the start; printed by the bench and shown by ``:debug``."""
+    """Request statistics of an engine since startup; printed by the benchmark and shown by ``:debug``."""
 
     requests: int = 0
     bytes: int = 0
     by_path: Mapping[str, int] = msgspec.field(default_factory=dict)
     transfer_seconds: float = 0.0
-    """Seconds in which answers were arriving: next to none, except over a slow connection."""
+    """Seconds spent receiving responses; close to zero except on a slow connection."""
     parts: int = 0
-    """Number of arrived parts of answers."""
+    """Number of response chunks received."""
 
 
 class Nodes(Protocol):
-    """Machines of the swarm: how each is reached, and commands on it."""
+    """Access to the swarm's hosts: how each is reached, and running commands on it."""
 
     @property
     def over_ssh(self) -> bool:
-        """True if the engine we are started on is itself reached over SSH: then its machine is another one too."""
+        """True if the primary engine is itself reached over SSH, which makes its host remote too."""
 
     @property
     def local(self) -> bool:
-        """True if the engine we are started on is on this very machine."""
+        """True if the primary engine runs on this machine."""
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """Questions for the user, each with the number of logins that wait for it."""
+        """Pending prompts, each with the number of logins waiting for it."""
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
-        """Replaces the user's mappings of nodes, from the next attempt on."""
+        """Replaces the user's node mappings, effective from the next connection attempt."""
 
     async def test(self, node_id: str, mapping: NodeMapping) -> Reach:
-        """Tests how a node would be reached with a mapping; connections in use stay. Raises ``BackendError``."""
+        """Tests a mapping for a node without affecting open connections. Raises ``BackendError``."""
 
     def reach(self, node_id: str) -> Reach | None:
         """Returns how a node is reached or why not; ``None`` for this node and unused ones."""
 
     async def try_again(self, node_id: str) -> None:
-        """Permits new attempts to reach a node at the user's request, also after refusals."""
+        """Allows new connection attempts to a node at the user's request, even after a refused login."""
 
     def host_connector(self) -> HostConnector:
-        """Returns the access to machines: those of the swarm, and those that may join it. Raises ``Unreachable``."""
+        """Returns the connector for swarm hosts and for hosts that may join. Raises ``Unreachable``."""
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
         """Opens a login shell on the machine, or runs ``request.command`` there. Raises ``BackendError``."""
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
-        """Runs one command on the machine to its end."""
+        """Runs a command on the host and waits for it to exit."""
 
     async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
-        """Opens a TCP connection from the machine to an address that it reaches. Raises ``BackendError``."""
+        """Opens a TCP connection that originates on the node's host. Raises ``BackendError``."""
 
 
 class Cluster(Protocol):
@@ -368,15 +379,15 @@ class Cluster(Protocol):
 
     @property
     def nodes(self) -> Nodes | None:
-        """Machines of the swarm; ``None`` where only this engine is reached."""
+        """The swarm's hosts, or ``None`` if only this engine is reachable."""
 
     @property
     def engine(self) -> Engine:
-        """Engine we were started on, which gets all changes."""
+        """The primary engine, which receives all changes."""
 
     @property
     def snapshot(self) -> Snapshot:
-        """Newest state."""
+        """Latest state."""
 
     @property
     def routes(self) -> RouteSource:
@@ -388,47 +399,48 @@ class Cluster(Protocol):
 
     @property
     def traffic(self) -> ConnectionTable:
-        """Connections of containers, as far as ``Interest.traffic`` had them read."""
+        """Container connections, collected while ``Interest.traffic`` is set."""
 
     @property
     def inside(self) -> NodeProbePool:
-        """The way into the networks of nodes and containers."""
+        """Access to the network namespaces of nodes and containers."""
 
     def set_findings(self, findings: tuple[Trouble, ...]) -> None:
-        """Keeps what an examination of all networks found in the snapshot, in place of the one before."""
+        """Stores the findings of a check of all networks in the snapshot, replacing the previous ones."""
 
     def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
-        """Returns the processes of a container, the busiest first, each with its CPU in percent of one core; empty
-        where its node is not read (see ``Interest.processes``)."""
+        """Returns a container's processes, busiest first, each with its CPU usage in percent of one core.
+
+        The result is empty if its node is not being sampled (see ``Interest.processes``).
+        """
 
     def history(self, name: str) -> Sequence[Load]:
-        """Returns the load of the last minutes, oldest first, of a container by its name in ``NodeLoad``, or of a
-        node by its ID."""
+        """Returns the last minutes of load, oldest first, for a container (by ``NodeLoad`` name) or a node (by ID)."""
 
     @property
     def budget(self) -> Budget:
         """Requests to all engines."""
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
-        """Calls ``listener`` in the loop's thread after each change; returns a function that ends this."""
+        """Calls ``listener`` in the event loop's thread after each change. Returns a function that unsubscribes."""
 
     def watch(self, interest: Interest) -> None:
         """Sets the data that the screen needs."""
 
     def on_key(self) -> None:
-        """Leaves the processor to what a key draws, for a moment."""
+        """Briefly defers background work so that the redraw after a key press gets the CPU."""
 
     async def start(self) -> None:
         """Starts connecting, listing and listening in the background; returns at once."""
 
     def retry(self) -> None:
-        """Tries a lost connection now, without waiting."""
+        """Retries a lost connection immediately."""
 
     def refresh(self) -> None:
-        """Lists everything on screen anew."""
+        """Reloads everything on screen."""
 
     async def inspect(self, key: Key) -> Json:
-        """Fetches the engine's whole JSON of one object, from its node."""
+        """Fetches the full JSON of an object from its node."""
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
         """Streams log lines of a container, task or service."""
@@ -440,7 +452,10 @@ class Cluster(Protocol):
         """Starts a command in a container, on any reachable node."""
 
     async def engine_at(self, node_id: str) -> Engine:
-        """Returns the engine of a node, connected first if necessary; empty is ours. Raises ``BackendError``."""
+        """Returns a node's engine, connecting if necessary.
+
+        An empty ID is the primary engine. Raises ``BackendError``.
+        """
 
     async def aclose(self) -> None:
-        """Ends everything. Never hangs."""
+        """Closes everything. Never hangs."""

@@ -1,4 +1,4 @@
-"""The swarm as one object: the engine we were started on, those of other nodes, one store."""
+"""The swarm as one object: the primary engine, the engines of other nodes and a shared store."""
 
 from __future__ import annotations
 
@@ -45,8 +45,11 @@ _PER_NODE = frozenset({Kind.VOLUME, Kind.IMAGE})
 
 
 class EngineCluster:
-    """Implements ``backends.api.Cluster`` on the given engine. Engines of other nodes may be added by node ID; each
-    feeds the same store, and questions about a container go to its own engine."""
+    """Implements ``backends.api.Cluster`` on the given engine.
+
+    Engines of other nodes can be added by node ID. They all feed the same store, and requests about a container go to
+    the engine that runs it.
+    """
 
     def __init__(
         self,
@@ -58,8 +61,9 @@ class EngineCluster:
         chance: Callable[[], float] = random.random,
         routes: Callable[[Cluster], RouteSource] | None = None,
     ) -> None:
-        """``capacity`` is the number of events kept; ``chance`` gives [0, 1) and spreads repeated attempts; ``routes``
-        replaces the routes read from machines."""
+        """``capacity`` is the number of events kept, ``chance`` returns retry jitter in [0, 1), and ``routes``
+        overrides the routes read from the hosts.
+        """
         self._clock = clock or SystemClock()
         self._chance = chance
         self._store = Store(capacity=capacity)
@@ -117,7 +121,7 @@ class EngineCluster:
         return self._inside
 
     def _get_watchers(self) -> Watchers:
-        """Returns the watchers of the nodes, created when first needed."""
+        """Returns the node watchers, creating them on first use."""
         if self._watchers is None:
             from backends.watcher.program import command
             from backends.watcher.watchers import Watchers
@@ -127,15 +131,15 @@ class EngineCluster:
         return self._watchers
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
-        """Hook: starts one of our own programs on a node. Raises ``Unreachable`` where none can be run."""
+        """Hook: starts one of our helper programs on a node. Raises ``Unreachable`` if that is not possible."""
         raise Unreachable("Only its engine is reached.")
 
     def _may_use_sudo(self, node_id: str) -> bool:
-        """Hook: tells whether the user has allowed ``sudo -n`` on a node."""
+        """Hook: returns whether the user has allowed ``sudo -n`` on a node."""
         return False
 
     def _name_of(self, address: str) -> str:
-        """Hook: returns the name of an address outside of the swarm, itself where it has none. May take seconds."""
+        """Hook: resolves an address outside the swarm to a name, or returns it unchanged. May take seconds."""
         return address
 
     @property
@@ -169,7 +173,7 @@ class EngineCluster:
         self._primary.start()
 
     def add(self, node_id: str, engine: Engine) -> None:
-        """Follows the engine of another node too, from now on. Keeps an existing one."""
+        """Starts following another node's engine, unless it is already followed."""
         if self._closed or node_id in self._others or node_id == self.snapshot.node_id:
             return
         feed = Feed(
@@ -186,7 +190,7 @@ class EngineCluster:
         feed.start()
 
     async def remove(self, node_id: str) -> None:
-        """Stops following a node that has left the swarm, and forgets its own objects."""
+        """Stops following a node that has left the swarm, and drops its local objects."""
         feed = self._others.pop(node_id, None)
         if feed is not None:
             await feed.aclose()
@@ -198,13 +202,13 @@ class EngineCluster:
             feed.retry()
 
     def feed_retry(self, node_id: str) -> None:
-        """Tries the connection to another node's engine now."""
+        """Retries the connection to another node's engine immediately."""
         feed = self._others.get(node_id)
         if feed is not None:
             feed.retry()
 
     def confirm(self, node_id: str) -> None:
-        """Raises ``WrongEngine`` if another engine is known to answer for a node."""
+        """Raises ``WrongEngine`` if a different engine is known to respond at the node's address."""
         feed = self._others.get(node_id)
         if feed is not None and feed.wrong_engine is not None:
             raise feed.wrong_engine.with_traceback(None)
@@ -218,8 +222,11 @@ class EngineCluster:
             feed.refresh()
 
     async def inspect(self, key: Key) -> Json:
-        """Fetches the whole JSON of one object, from its node. Builds that of a stack, which no engine knows, from its
-        parts; leaves out the swarm's join tokens, which admit anyone."""
+        """Fetches the full JSON of an object from its node.
+
+        Engines have no stack objects, so a stack is assembled from its parts. The swarm's join tokens are omitted
+        because they let anyone join.
+        """
         if key.kind is Kind.STACK:
             return self._stack(key)
         if key.kind is Kind.ENGINE:
@@ -245,8 +252,10 @@ class EngineCluster:
         return await engine.exec(id, request)
 
     async def engine_at(self, node_id: str) -> Engine:
-        """Returns the engine of a node, connected first if necessary; empty is the one we were started on. Raises
-        ``Unreachable`` or ``WrongEngine``."""
+        """Returns a node's engine, connecting if necessary. An empty ID is the primary engine.
+
+        Raises ``Unreachable`` or ``WrongEngine``.
+        """
         await self._ensure_connected(node_id)
         return self._engine_on(node_id)
 
@@ -254,7 +263,7 @@ class EngineCluster:
         """Hook: ``SwarmCluster`` connects the node here."""
 
     async def _wait_for_link(self, node_id: str) -> None:
-        """Returns when the engine of a node has answered, or cannot be reached."""
+        """Waits until a node's engine has responded or turned out to be unreachable."""
         changed = asyncio.Event()
         unsubscribe = self.subscribe(lambda _: changed.set())
         try:
@@ -279,7 +288,7 @@ class EngineCluster:
         return (self._primary, *self._others.values())
 
     def _engine_of(self, key: Key) -> Engine:
-        """Returns the engine that knows ``key``; raises ``Unreachable`` where its node is not reached."""
+        """Returns the engine that owns ``key``. Raises ``Unreachable`` if its node is not connected."""
         s = self.snapshot
         node_id = ""
         if key.kind is Kind.CONTAINER and key.id in s.containers:
@@ -307,7 +316,7 @@ class EngineCluster:
         return feed.engine
 
     def _container(self, key: Key) -> tuple[Engine, str]:
-        """Returns the engine and ID of a container, also of a task's. Raises ``NotFound`` or ``Unreachable``."""
+        """Returns the engine and container ID for a container or task. Raises ``NotFound`` or ``Unreachable``."""
         if key.kind is not Kind.TASK:
             return self._engine_of(key), key.id
         task = self.snapshot.tasks.get(key.id)

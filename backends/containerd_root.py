@@ -1,4 +1,4 @@
-"""Finds the directory in which containerd keeps an engine's images. The Engine API does not tell it."""
+"""Finds the directory where containerd stores an engine's images, which the Engine API does not report."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from backends.model import EngineInfo
 
 DEFAULT_ROOT = "/var/lib/containerd"
 _DEFAULT_CONFIG = "/etc/containerd/config.toml"
-#: Seconds for each command.
+#: Timeout per command, in seconds.
 _TIMEOUT = 10.0
-#: Prints the command line of the containerd that runs as a service: those of k3s and of nested engines have another
-#: parent than process 1. Where processes are hidden, its socket shows that there is one.
+#: Prints the command line of the system containerd; those of k3s and nested engines are not children of PID 1. If
+#: processes are hidden, the socket shows that containerd is running.
 _COMMAND_LINE = (
     'for stat in $(grep -ls "^[0-9]* (containerd) . 1 " /proc/[0-9]*/stat); do exec cat "${stat%stat}cmdline"; done; '
     "if [ -S /run/containerd/containerd.sock ]; then echo containerd; fi"
@@ -24,8 +24,11 @@ _ROOT = re.compile(r"""^\s*root\s*=\s*(["'])(.+?)\1""", re.MULTILINE)
 
 
 async def containerd_root(nodes: Nodes | None, node_id: str, engine: EngineInfo | None) -> str:
-    """The directory on a node; empty where the images are below the engine's own root, as in the classic store and
-    with a containerd that dockerd starts itself."""
+    """Returns containerd's root directory on a node.
+
+    The result is empty if images are stored under the engine's own root: with the classic image store, or with a
+    containerd that dockerd starts itself.
+    """
     if engine is None or not engine.containerd_store or engine.rootless:
         return ""
     if nodes is not None:

@@ -1,8 +1,8 @@
-"""Choice of the engine: flags, environment, docker contexts and the default socket, as one frozen value.
+"""Selects the engine from flags, the environment, docker contexts and the default socket.
 
-The order is that of the docker CLI: ``--host``, ``--context``, ``DOCKER_HOST``, ``DOCKER_CONTEXT``, the current context
-of ``config.json``, the default socket. The layout of the context store (``contexts/meta/<sha256 of the
-name>/meta.json``, ``contexts/tls/<same>/docker``) is that of docker/cli ``cli/context/store``.
+Precedence follows the docker CLI: ``--host``, ``--context``, ``DOCKER_HOST``, ``DOCKER_CONTEXT``, the current context
+in ``config.json``, the default socket. The layout of the context store (``contexts/meta/<sha256 of the
+name>/meta.json``, ``contexts/tls/<same>/docker``) follows docker/cli ``cli/context/store``.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ DEFAULT_SOCKET = "/var/run/docker.sock"
 #: Context that the docker CLI derives from the environment; it is not in the store.
 DEFAULT_CONTEXT = "default"
 _SCHEMES = ("unix", "tcp", "ssh")
-#: Ports that are added to an address without one, here or there.
+#: Ports that may have been added to an address that had none.
 _DEFAULT_PORTS = (2375, 2376, 80, 443)
 
 
@@ -37,24 +37,28 @@ class TlsMaterial(NamedTuple):
 
 
 def engine_label(context: str, url: str) -> str:
-    """Names an engine for later reading: its docker context, or its address where none was used and it is not the usual
-    one (``--host``, ``DOCKER_HOST``)."""
+    """Returns the name under which an engine is recorded.
+
+    That is its docker context, or its address if a non-default one came from ``--host`` or ``DOCKER_HOST``.
+    """
     usual = context != DEFAULT_CONTEXT or url in ("", f"unix://{DEFAULT_SOCKET}")
     return context if usual else url
 
 
 class EndpointSpec(NamedTuple):
-    """Address of an engine, and its source."""
+    """Address of an engine and where it was configured."""
 
     url: str
-    """``unix:///path``, ``tcp://host:port`` or ``ssh://user@host:port``; always with a port for ``tcp``, and with the
-    path that a proxy there has for the engine: ``tcp://gate:2375/engine/a``."""
+    """``unix:///path``, ``tcp://host:port`` or ``ssh://user@host:port``.
+
+    A ``tcp`` URL always has a port and keeps a proxy's path prefix: ``tcp://gate:2375/engine/a``.
+    """
     context: str = DEFAULT_CONTEXT
-    """Name of the docker context; ``default`` where none was used."""
+    """Name of the docker context; ``default`` if none was used."""
     tls: TlsMaterial | None = None
     """Set for an encrypted connection."""
     origin: str = "the default socket"
-    """Source in words: ``--host``, ``context prod``, ``DOCKER_HOST``, ``the default socket``."""
+    """Where the address came from: ``--host``, ``context prod``, ``DOCKER_HOST``, ``the default socket``."""
 
     @property
     def scheme(self) -> str:
@@ -77,7 +81,7 @@ class EndpointSpec(NamedTuple):
         return urlsplit(self.url).port
 
     def is_at(self, address: str) -> bool:
-        """Tells whether an address in any spelling is this one, whatever its user. Raises ``BadAddress``."""
+        """Returns whether ``address`` is this endpoint, ignoring notation and user. Raises ``BadAddress``."""
         own_port = self.port if self.scheme == "tcp" else None
         other = parse_host(address, "the address", port=own_port if own_port in _DEFAULT_PORTS else 2375)
         return _normalize(other) == _normalize(self.url)
@@ -93,7 +97,7 @@ def _normalize(url: str) -> tuple[str, str, int, str]:
 
 
 class ContextEntry(NamedTuple):
-    """Row of the list of contexts. ``problem`` is the reason why it cannot be used, or empty."""
+    """Entry in the list of contexts. ``problem`` says why it cannot be used, or is empty."""
 
     name: str
     url: str = ""
@@ -103,10 +107,10 @@ class ContextEntry(NamedTuple):
 
 
 def resolve(host: str | None, context: str | None, env: Mapping[str, str], home: Path) -> EndpointSpec:
-    """Finds the endpoint that the user means.
+    """Resolves the endpoint that the user selected.
 
-    ``host`` and ``context`` are the command line's, ``env`` the environment, ``home`` the home folder. Raises
-    ``BadAddress`` with one sentence for an invalid host or an unreadable context.
+    ``host`` and ``context`` come from the command line. Raises ``BadAddress`` for an invalid host or an unreadable
+    context.
     """
     if host:
         return _from_host(host, "--host", env, home)
@@ -158,9 +162,11 @@ def _folders(meta: Path) -> Sequence[Path]:
 
 
 def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
-    """Normalises a host as ``ParseHost`` of docker/cli ``opts/hosts.go`` does: without a scheme it is ``tcp``, without
-    a host ``localhost``, without a port ``port``. Beyond that it takes ``http``, ``https`` and a plain path. Raises
-    ``BadAddress`` with a sentence that names ``origin``."""
+    """Normalises a host like ``ParseHost`` in docker/cli ``opts/hosts.go``.
+
+    The defaults are ``tcp``, ``localhost`` and ``port``. Unlike Docker, it also accepts ``http``, ``https`` and a plain
+    path. Raises ``BadAddress`` with a message that names ``origin``.
+    """
     text = text.strip()
     if text.startswith("/"):
         text = f"unix://{text}"
@@ -177,7 +183,7 @@ def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
         return f"unix://{rest or DEFAULT_SOCKET}"
     authority, slash, path = rest.partition("/")
     if authority.count(":") > 1 and "[" not in authority:
-        authority = f"[{authority}]"  # an IPv6 address, which has no port then
+        authority = f"[{authority}]"  # a bare IPv6 address, so there is no port
     try:
         parts = urlsplit(f"{scheme}://{authority}")
         name, explicit_port = parts.hostname or "", parts.port
@@ -203,8 +209,9 @@ def _from_host(text: str, origin: str, env: Mapping[str, str], home: Path) -> En
 
 
 def _tls_of_environment(text: str, env: Mapping[str, str], home: Path) -> TlsMaterial | None:
-    """Reads the TLS settings as the docker CLI does: any value of ``DOCKER_TLS_VERIFY`` verifies, ``DOCKER_TLS``
-    encrypts without."""
+    """Reads TLS settings like the docker CLI: any ``DOCKER_TLS_VERIFY`` value verifies, ``DOCKER_TLS`` only
+    encrypts.
+    """
     verify, encrypt = bool(env.get("DOCKER_TLS_VERIFY")), bool(env.get("DOCKER_TLS"))
     if not verify and not encrypt and not text.startswith("https://"):
         return None
@@ -219,7 +226,7 @@ def _material(folder: Path, *, skip_verify: bool) -> TlsMaterial:
 
 
 def _may_exist(path: Path) -> bool:
-    """Tells whether a file exists, or cannot be looked at: its reader then reports the reason."""
+    """Returns whether a file exists or is inaccessible; in that case the error is reported when it is read."""
     try:
         path.stat()
     except (FileNotFoundError, NotADirectoryError):
@@ -275,7 +282,9 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     skip = docker_config.fields(endpoint).get("skiptlsverify") is True
     folder = store / "tls" / digest / "docker"
     tls = _material(folder, skip_verify=skip) if skip or _may_exist(folder) else None
-    url = parse_host(address, origin, port=443 if tls is not None else 80)  # as HTTP: docker's port is not added there
+    url = parse_host(
+        address, origin, port=443 if tls is not None else 80
+    )  # HTTP defaults: contexts do not add Docker's port
     return EndpointSpec(url, name, tls if url.startswith("tcp://") else None, origin)
 
 

@@ -1,4 +1,4 @@
-"""Room that docker takes on each node, and what a clean-up would free there: ``docker system df`` of every engine."""
+"""Docker's disk usage on each node and what a clean-up would reclaim: ``docker system df`` for every engine."""
 
 from __future__ import annotations
 
@@ -21,68 +21,69 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from backends.wire import rfc3339
 
-#: Seconds for one node: its engine measures every volume.
+#: Timeout per node, in seconds. The engine has to measure every volume.
 LIMIT = 120.0
-#: Seconds for the size of its disk.
+#: Timeout for ``df``, in seconds.
 _DF_TIMEOUT = 10.0
 _Items = Sequence[Mapping[str, Any]]
-#: Largest things that are kept of a node.
+#: Number of largest items kept per node.
 _LARGEST = 40
 
 
 @dataclass(frozen=True, slots=True)
 class DiskItem:
-    """A thing that takes room."""
+    """An object that uses disk space."""
 
     what: str
     """``volume mysql-data``."""
     size: int
     used_by: str = ""
     frees: int | None = None
-    """Bytes that are free without it; ``None`` where it is needed."""
+    """Bytes reclaimed by removing it; ``None`` if it is needed."""
     keep_reason: str = ""
-    """Why a clean-up leaves it, although no container uses it."""
+    """Why a clean-up keeps it although no container uses it."""
 
 
 @dataclass(frozen=True, slots=True)
 class DiskUse:
-    """Room on one node, in bytes."""
+    """Disk usage of one node, in bytes."""
 
     node_id: str
     node: str
     """Host name."""
     problem: str = ""
-    """Why it is not known; a part of a sentence. Empty where it is."""
+    """Why the usage is unknown, as a sentence fragment; otherwise empty."""
     images: int = 0
     containers: int = 0
     volumes: int = 0
     cache: int = 0
     freed: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    """(count, bytes) that a clean-up removes of ``image``, ``container`` and ``cache``, and ``volume``s without a user,
-    which it leaves."""
+    """(count, bytes) that a clean-up removes for ``image``, ``container`` and ``cache``.
+
+    ``volume`` counts unused volumes, which it keeps.
+    """
     largest: tuple[DiskItem, ...] = ()
     disk: tuple[int, int] | None = None
-    """(used, size) of the file system; ``None`` where it is not known."""
+    """(used, size) of the file system; ``None`` if unknown."""
     clean_up: CleanUp = field(default_factory=CleanUp)
 
     @property
     def key(self) -> Key:
-        """The node."""
         return Key(Kind.NODE, self.node_id)
 
     @property
     def total(self) -> int:
-        """All that docker takes."""
+        """Total space used by Docker."""
         return self.images + self.containers + self.volumes + self.cache
 
     @property
     def frees(self) -> int:
-        """All that a clean-up frees, which leaves volumes alone."""
+        """Total space that a clean-up reclaims. It never removes volumes."""
         return sum(size for what, (_, size) in self.freed.items() if what != "volume")
 
 
 def disk_use(response: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp) -> DiskUse:
-    """Reads an answer to ``GET /system/df``. ``snapshot`` tells which services mount a volume."""
+    """Parses a ``GET /system/df`` response. ``snapshot`` shows which services mount a volume."""
     containers = _items(response, "Containers", "ContainerUsage")
     by_kind = {
         "cache": [*_cache(_items(response, "BuildCache", "BuildCacheUsage"), clean_up)],
@@ -114,12 +115,12 @@ def disk_use(response: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp
 
 
 def _items(response: Json, name: str, newer: str) -> _Items:
-    """The entries of a kind; API 1.52 has them elsewhere."""
+    """Returns the entries of one kind, which API 1.52 lists under ``newer``."""
     return [item for item in nested(response, name) or nested(response, newer, "Items") or () if isinstance(item, dict)]
 
 
 def _name(container: Mapping[str, Any]) -> str:
-    """Of a container; of a task's without the ID behind it."""
+    """Returns a container's name, without the task ID suffix."""
     name = str(next(iter(container.get("Names") or ()), "")).removeprefix("/")
     return name.rpartition(".")[0] if nested(container, "Labels", "com.docker.swarm.task.id") else name
 
@@ -172,7 +173,7 @@ def _cache(items: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
     until, by_id = clean_up.cache_until, {item.get("ID"): item for item in items}
     recent = [item for item in items if until is not None and (rfc3339.parse(item.get("LastUsedAt")) or 0) > until]
     kept = {item.get("ID") for item in recent}
-    while recent:  # a record keeps those that it is built on
+    while recent:  # a record keeps its parents alive
         item = recent.pop()
         # Some engines write the key with a space.
         for id in (item.get("Parent"), *(item.get("Parents") or item.get(" Parents") or ())):
@@ -186,11 +187,11 @@ def _cache(items: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
 
 
 async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:
-    """Asks every node that is connected; the others are in it with the reason."""
+    """Queries every connected node. Other nodes are included with the reason why they were skipped."""
     snapshot, gate = cluster.snapshot, asyncio.Semaphore(AT_ONCE)
 
     async def query_node(node_id: str, node: Node | None) -> DiskUse:
-        # A node that nobody needed so far is connected now.
+        # Nodes that have not been needed yet are connected now.
         tried = node is not None and (node.state == "down" or node_id in snapshot.links)
         why = skip_reason(node, snapshot) if node is not None and tried else ""
         if why:
@@ -210,8 +211,7 @@ async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:
 
 
 async def _disk(cluster: Cluster, node_id: str) -> tuple[int, int] | None:
-    """(used, size) of the file system with docker's files, or of the one with containerd's images if that is fuller.
-    It takes commands on the machine."""
+    """Returns (used, size) of Docker's file system, or of containerd's if that is fuller. Needs shell access."""
     if cluster.nodes is None:
         return None
     with contextlib.suppress(BackendError, ValueError, IndexError, ZeroDivisionError):

@@ -1,8 +1,8 @@
-"""docker's ``config.json`` as the docker CLI reads it (docker/cli, ``cli/config``).
+"""Reads Docker's ``config.json`` the way the docker CLI does (docker/cli, ``cli/config``).
 
-The CLI takes the first JSON value of the file and ignores the rest, the case of names, bytes that are not UTF-8, and
-single values of the wrong type. Of a file that is not JSON it takes nothing, warns, and uses its defaults. So do we:
-any other reading leads to another engine than docker's.
+The CLI reads only the first JSON value in the file. It ignores the case of keys, invalid UTF-8 and individual values of
+the wrong type. If the file is not JSON, it warns and uses its defaults. We do the same; otherwise we could connect to a
+different engine than docker does.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from types import NoneType
 
-#: Characters of a header's name (RFC 9110, 5.6.2), and those forbidden in its value.
+#: Characters allowed in a header name (RFC 9110, 5.6.2), and those forbidden in a value.
 _NAME = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+\Z")
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 #: Headers that the CLI always writes itself.
@@ -24,7 +24,7 @@ _OWN = frozenset({"Host", "User-Agent", "Content-Length", "Transfer-Encoding", "
 
 @dataclass(frozen=True, slots=True)
 class DockerConfig:
-    """The settings that concern us. ``problem`` is a sentence for the user, or empty."""
+    """The settings that dnet-tui uses. ``problem`` is a message for the user, or empty."""
 
     path: Path
     context: str = ""
@@ -32,13 +32,13 @@ class DockerConfig:
     headers: Mapping[str, str] = field(default_factory=dict)
     """``HttpHeaders``, or their replacement from ``DOCKER_CUSTOM_HEADERS``; sent with each request."""
     auths: Mapping[str, Mapping[str, str]] = field(default_factory=dict, repr=False)
-    """Credentials by registry: ``username``, ``password``, ``identitytoken``; ``damaged`` where they cannot be read."""
+    """Credentials by registry: ``username``, ``password``, ``identitytoken``; ``damaged`` if they are unreadable."""
     store: str = ""
-    """``credsStore``: the end of a credential helper's name."""
+    """``credsStore``: the suffix of the credential helper's name."""
     helpers: Mapping[str, str] = field(default_factory=dict)
-    """``credHelpers``: the same by registry."""
+    """``credHelpers``: the same, per registry."""
     proxies: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Variables that new containers get of ``proxies.default``: ``HTTP_PROXY``."""
+    """Variables from ``proxies.default`` that new containers receive, e.g. ``HTTP_PROXY``."""
     prune_filters: tuple[str, ...] = ()
     """``pruneFilters``, which every ``docker … prune`` adds to its own: ``label!=keep``."""
     problem: str = ""
@@ -76,7 +76,7 @@ def load(env: Mapping[str, str], home: Path) -> DockerConfig:
 
 
 class _ConfigReader:
-    """Values of a file, each of its proper type; others are left out and reported."""
+    """Typed access to the file's values. Values of the wrong type are skipped and reported."""
 
     def __init__(self, where: str, values: Mapping[str, object], problems: list[str]) -> None:
         self._where, self._values, self._problems = where, values, problems
@@ -146,8 +146,10 @@ def credentials(auth: str) -> dict[str, str]:
 
 
 def value(data: bytes) -> object:
-    """Parses the first JSON value of a file; returns ``None`` for an empty one. Raises ``ValueError`` with the position
-    of an error."""
+    """Parses the first JSON value in a file, or returns ``None`` if it is empty.
+
+    Raises ``ValueError`` with the line of the error.
+    """
     text = data.decode("utf-8", "replace")
     start = len(text) - len(text.lstrip(" \t\r\n"))
     if start == len(text):
@@ -163,8 +165,10 @@ def value(data: bytes) -> object:
 
 
 def fields(parsed: object) -> dict[str, object]:
-    """Returns the fields of a JSON object, their names in lower case, without those that are ``null``. Raises
-    ``ValueError`` for another value, ``null`` excepted."""
+    """Returns the non-null fields of a JSON object with lower-case keys.
+
+    Raises ``ValueError`` for anything but an object or ``null``.
+    """
     if parsed is None:
         return {}
     if not isinstance(parsed, dict):
@@ -192,7 +196,7 @@ def _custom(text: str, problems: list[str]) -> dict[str, str]:
 
 
 def _sendable(headers: Mapping[str, str], problems: list[str]) -> dict[str, str]:
-    """Spells header names as HTTP writes them: ``X-Team``."""
+    """Drops headers that cannot be sent and converts names to their canonical form, e.g. ``X-Team``."""
     valid: dict[str, str] = {}
     for name, text in headers.items():
         if not _NAME.match(name) or _CONTROL.search(text):

@@ -1,7 +1,7 @@
-"""All errors of talking to engines.
+"""Errors raised when communicating with engines.
 
-Each error is one sentence for the user (``str(error)``), with advice in ``hint`` and the engine's own words in
-``original`` where ours differ.
+``str(error)`` is a one-sentence message for the user, ``hint`` gives advice, and ``original`` holds the engine's own
+message if ours differs.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Any
 
 
 class BackendError(Exception):
-    """Base of all. ``hint`` may be empty; ``original`` is the engine's text, whole."""
+    """Base class. ``hint`` may be empty; ``original`` is the engine's full message."""
 
     def __init__(self, message: str, *, hint: str = "", original: str = "") -> None:
         super().__init__(message)
@@ -20,36 +20,35 @@ class BackendError(Exception):
 
 
 class Unreachable(BackendError):
-    """No engine answers at the endpoint: no such socket, refused, name not found, TLS trouble."""
+    """No engine responds at the endpoint: missing socket, connection refused, DNS or TLS failure."""
 
 
 class BadAddress(Unreachable):
-    """The endpoint is invalid (no such docker context, an address without a host): retrying changes nothing, so that
-    only the user does."""
+    """The endpoint is invalid (unknown docker context, address without a host), so it is not retried automatically."""
 
 
 class WrongEngine(Unreachable):
-    """Another node's engine answers in place of the intended one: nothing of it is used."""
+    """A different node's engine responded instead of the intended one. Its data is not used."""
 
 
 class PermissionRefused(BackendError):
-    """The endpoint is there, but this user may not use it."""
+    """The endpoint exists, but the user has no permission to use it."""
 
 
 class TimedOut(BackendError):
-    """The engine did not answer within the time limit."""
+    """The engine did not respond in time."""
 
 
 class Disconnected(BackendError):
-    """The connection ended in the middle of an answer or a stream."""
+    """The connection closed in the middle of a response or stream."""
 
 
 class BadResponse(BackendError):
-    """The engine's answer is unintelligible (not JSON, or not the expected JSON)."""
+    """The response is not JSON or does not have the expected structure."""
 
 
 class ApiError(BackendError):
-    """The engine refused. ``status`` is its HTTP status."""
+    """The engine rejected the request with the HTTP status ``status``."""
 
     def __init__(self, message: str, *, status: int, hint: str = "", original: str = "") -> None:
         super().__init__(message, hint=hint, original=original)
@@ -57,19 +56,19 @@ class ApiError(BackendError):
 
 
 class NotFound(ApiError):
-    """The object is not there (404)."""
+    """The object does not exist (404)."""
 
 
 class Conflict(ApiError):
-    """The object changed meanwhile, or its name is taken (409, or 500 ``update out of sequence``)."""
+    """The object was modified concurrently, or its name is taken (409, or 500 ``update out of sequence``)."""
 
 
 class NotManager(ApiError):
-    """The question needs a swarm manager, and this engine is none."""
+    """The request needs a swarm manager, and this engine is not one."""
 
 
 class NoQuorum(ApiError):
-    """The swarm has no leader: nothing in it can be read afresh or changed."""
+    """The swarm has no leader, so its state cannot be read or changed."""
 
 
 class Unsupported(BackendError):
@@ -77,7 +76,7 @@ class Unsupported(BackendError):
 
 
 class ReadOnly(BackendError):
-    """The session refuses every change. ``why`` is ``True`` for ``--readonly`` and its like, or a sentence."""
+    """The session is read-only. ``why`` is ``True`` for ``--readonly`` or an equivalent setting, or else a message."""
 
     def __init__(self, why: bool | str = True) -> None:
         if isinstance(why, str):
@@ -87,14 +86,16 @@ class ReadOnly(BackendError):
 
 
 class AuthRefused(PermissionRefused):
-    """The SSH server refused the login, or a question about it was not answered. Never retried automatically: servers
-    ban for it."""
+    """The SSH server refused the login, or a login prompt went unanswered.
+
+    Never retried automatically, because servers ban clients for repeated failures.
+    """
 
 
 class HostKeyRefused(PermissionRefused):
-    """The SSH server's host key is not trusted; nothing but the greeting was sent to it.
+    """The SSH server's host key is not trusted; only the initial handshake was sent.
 
-    ``fingerprint`` is the shown key's (``SHA256:…``), ``algorithm`` its type (``ssh-ed25519``), ``files`` the
+    ``fingerprint`` (``SHA256:…``) and ``algorithm`` (``ssh-ed25519``) describe the presented key. ``files`` are the
     known_hosts files that were searched.
     """
 
@@ -113,8 +114,11 @@ class HostKeyRefused(PermissionRefused):
 
 
 class HostKeyUnknown(HostKeyRefused):
-    """No key of this host is known. ``key`` is the shown one as a line of OpenSSH (``ssh-ed25519 AAAA…``);
-    ``known_as`` names other hosts that have the same key."""
+    """No key is known for this host.
+
+    ``key`` is the presented key in OpenSSH format (``ssh-ed25519 AAAA…``). ``known_as`` lists other hosts with the same
+    key.
+    """
 
     def __init__(self, message: str, *, key: str, known_as: tuple[str, ...] = (), **details: Any) -> None:
         super().__init__(message, **details)
@@ -122,8 +126,10 @@ class HostKeyUnknown(HostKeyRefused):
 
 
 class HostKeyChanged(HostKeyRefused):
-    """Another key of this host is known, at ``line`` of ``file``; it is never overridden here. ``old_fingerprint``
-    and ``old_algorithm`` are that key's."""
+    """A different key is recorded for this host at ``line`` of ``file``. This cannot be overridden.
+
+    ``old_fingerprint`` and ``old_algorithm`` describe the recorded key.
+    """
 
     def __init__(
         self,
@@ -142,11 +148,11 @@ class HostKeyChanged(HostKeyRefused):
 
 
 class HostKeyRevoked(HostKeyRefused):
-    """The shown key is marked as revoked; it is never overridden here."""
+    """The presented key is marked as revoked. This cannot be overridden."""
 
 
 def last_address(error: BaseException) -> BaseException:
-    """Returns the error of the last address that was tried. For a name with several, asyncio joins all in one text."""
+    """Returns the error for the last address tried; asyncio merges the errors of all addresses into one message."""
     if isinstance(error, OSError) and error.errno is None:
         numbers = re.findall(r"\[Errno (\d+)\] ([^,(]*)", str(error))
         if numbers:

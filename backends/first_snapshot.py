@@ -1,4 +1,4 @@
-"""The snapshot of prefetched answers, made without an event loop: the feed and asyncio take long to import."""
+"""Builds a snapshot from prefetched responses without an event loop; the feed and asyncio are slow to import."""
 
 from __future__ import annotations
 
@@ -26,8 +26,11 @@ from backends.wire import decode
 
 
 def first_snapshot(responses: Prefetch, endpoint: str, kinds: Iterable[Kind], certificate: bool) -> Snapshot | None:
-    """Folds the answers, which have arrived. ``None`` where one is missing or bad, or the swarm is in trouble: the
-    feed finds out why. ``certificate``: whether the end of the swarm's is needed."""
+    """Builds a snapshot from responses that have already arrived.
+
+    Returns ``None`` if one is missing or invalid, or the swarm reports an error; the feed then finds the cause.
+    ``certificate`` says whether the expiry date of the swarm's certificate is needed.
+    """
     now = time.time()
     try:
         api_version(responses.peek(VERSION))

@@ -1,6 +1,6 @@
-"""Folders of this user: home, configuration, state and cache; defined here only.
+"""The user's home, configuration, state and cache directories.
 
-Standard library only, and little of it: this is imported in the first milliseconds.
+Keep imports to a minimum of the standard library: this module is loaded in the first milliseconds of startup.
 """
 
 from __future__ import annotations
@@ -15,8 +15,9 @@ _APP_NAME = "dnet-tui"
 
 
 def home(environ: Mapping[str, str] | None = None) -> str:
-    """Returns ``HOME`` if it is an absolute path, else the folder of this user's account (a systemd unit has no
-    ``HOME``); ``/`` where there is neither."""
+    """Returns ``HOME`` if it is absolute, else the account's home directory (systemd units have no ``HOME``), else
+    ``/``.
+    """
     named = (os.environ if environ is None else environ).get("HOME", "")
     if os.path.isabs(named):
         return named
@@ -36,7 +37,7 @@ def expand(path: str, environ: Mapping[str, str] | None = None) -> str:
 
 
 def abbreviate(path: str) -> str:
-    """Writes a path with ``~`` for the home folder."""
+    """Replaces the home directory in a path with ``~``."""
     own = home()
     return f"~{path[len(own) :]}" if own != "/" and path.startswith(f"{own}/") else path
 
@@ -58,8 +59,10 @@ def cache() -> str:
 
 
 def make_private(path: str) -> bool:
-    """Makes a folder; returns whether it is this user's, and nobody else may write in it. Makes
-    nothing in another user's folder, as ``HOME`` may be under sudo."""
+    """Creates a directory and returns whether this user owns it and no one else can write to it.
+
+    Creates nothing inside another user's directory, which ``HOME`` may be under sudo.
+    """
     ancestor = os.path.dirname(path)
     try:
         while not os.path.exists(ancestor):
@@ -80,7 +83,7 @@ def _folder(variable: str, default: str, environ: Mapping[str, str] | None) -> s
 
 
 def write_private(path: str | os.PathLike[str], text: str) -> None:
-    """Writes a file whole or not at all, and private from its first byte, as its folder. Raises ``OSError``."""
+    """Writes a file atomically. The file and a new parent directory are private from the start. Raises ``OSError``."""
     path = os.fspath(path)
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     new = f"{path}.{os.getpid()}"
@@ -96,7 +99,7 @@ def write_private(path: str | os.PathLike[str], text: str) -> None:
 
 
 def write_error_message(path: str, error: OSError) -> str:
-    """Explains in a sentence that a file cannot be written; for one in the state folder, with the remedy."""
+    """Returns the message for a failed write, with a suggested fix if the file is in the state directory."""
     folder = state()
     if not path.startswith(f"{folder}/"):
         return f"{path} cannot be written: {error.strerror or error}."

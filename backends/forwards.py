@@ -1,7 +1,7 @@
-"""Ports of containers on this machine's loopback: each connection is carried to its container, on whatever node.
+"""Forwards ports from this machine's loopback to containers on any node.
 
-The node itself dials the container, which works for images without any program, too. A port that is open only inside
-the container, or on an overlay network, is reached through a program in the container or on its node.
+The node itself connects to the container, which also works for images without any tools. A port that is only open
+inside the container or on an overlay network is reached through a relay program in the container or on its node.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ from backends.model import Container, Key, Kind, Snapshot
 from backends.state.wording import listing
 from backends.transport.pipe import PlainPipe, TcpPipe, relay
 
-#: The network by which containers of a swarm reach the outside; their own description leaves it out.
+#: The network through which swarm containers reach the outside; their inspect output omits it.
 _GATEWAY = "docker_gwbridge"
-#: The engine's own name server in each container.
+#: Docker's embedded DNS server in each container.
 _DNS = "127.0.0.11"
 #: Reads both tables of open sockets; the second is absent without IPv6.
 _TABLES = "cat /proc/{0}/net/tcp /proc/{0}/net/tcp6 2>/dev/null"
-#: Limits in bytes and seconds for a command in the container, whose programs may be anything.
+#: Limits in bytes and seconds for commands in the container, whose programs are untrusted.
 _MAX_OUTPUT, _COMMAND_TIMEOUT = 4 << 20, 10.0
-#: Programs that connect their standard streams to a port, the best first.
+#: Programs that can connect stdin and stdout to a port, in order of preference.
 _TOOLS = ("socat", "nc", "bash")
-#: For bash, which closes no single direction: after the end of the input the rest of the output has half a minute.
+#: bash cannot half-close, so after the input ends the remaining output gets 30 seconds.
 _BASH = 'exec 3<>"/dev/tcp/$0/$1" 4<&0; { cat <&4 >&3; sleep 30; kill $$; } & cat <&3; kill $!'
-#: Local ports below are the administrator's.
+#: Lower local ports are privileged.
 _FIRST_UNPRIVILEGED_PORT = 1024
 
 
@@ -47,7 +47,7 @@ def listeners(table: str) -> Mapping[int, tuple[str, ...]]:
     """Reads the addresses of each listening TCP port from ``/proc/net/tcp`` and ``tcp6``."""
     by_port: dict[int, tuple[str, ...]] = {}
     for text, port in re.findall(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) \S+ 0A ", table, re.MULTILINE):
-        # The kernel prints words of four bytes in the order of the machine.
+        # The kernel prints 32-bit words in host byte order.
         raw = b"".join(bytes.fromhex(text[at : at + 8])[::-1] for at in range(0, len(text), 8))
         address = inet_ntop(AF_INET if len(raw) == 4 else AF_INET6, raw)
         if address != _DNS:
@@ -60,7 +60,7 @@ class PortsSwapped(Unreachable):
 
 
 class RelayPipe:
-    """Implements ``TcpPipe`` on a program that is connected to the port."""
+    """Implements ``TcpPipe`` on a relay program that is connected to the port."""
 
     def __init__(self, session: ExecSession) -> None:
         self._session = session
@@ -81,7 +81,7 @@ class RelayPipe:
 
 @dataclass(frozen=True, slots=True)
 class ForwardRoute:
-    """Way into a container: its address as its node sees it, or a program beside the port."""
+    """Route to a container's port: an address that its node can reach, or a relay command."""
 
     description: str
     address: str = ""
@@ -99,16 +99,19 @@ class Dialer:
         self._cluster, self.container, self._port = cluster, container, port
         self.route: ForwardRoute | None = None
         self._attachment: tuple[str, Json] | None = None
-        """The container, its process and its networks, for which ``way`` holds."""
+        """The container, process and networks for which ``route`` is valid."""
 
     @property
     def description(self) -> str:
-        """How it reaches the container."""
+        """How the container is reached."""
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the port is open without connecting to it, since a server may accept only one client. Returns how
-        it will probably be reached. Raises ``BackendError``: ``PortsSwapped`` where only ``local`` is open."""
+        """Checks that the port is open without connecting, since a server may accept only one client.
+
+        Returns a description of the likely route. Raises ``BackendError``, or ``PortsSwapped`` if only ``local`` is
+        open.
+        """
         inspected, pid = await self._inspect()
         open_ports = await self._open_ports(pid)
         if open_ports is not None and self._port not in open_ports and local in open_ports:
@@ -124,8 +127,7 @@ class Dialer:
         return self.route.description
 
     async def dial(self) -> TcpPipe:
-        """Opens a connection, to the successor where the swarm has replaced the container. Raises ``BackendError`` with
-        the reason why there is none."""
+        """Opens a connection, to the replacement container if the swarm has replaced it. Raises ``BackendError``."""
         self.container = successor(self._cluster.snapshot, self.container)
         inspected, pid = await self._inspect()
         if self.route is not None:
@@ -142,14 +144,14 @@ class Dialer:
         return await self._connect_via(self.route)
 
     async def _inspect(self) -> tuple[dict[str, Json], str]:
-        """Returns the container's description and its process ID. Raises ``NotFound`` where it does not run."""
+        """Returns the container's inspect data and PID. Raises ``NotFound`` if it is not running."""
         inspected = await self._cluster.inspect(self.container.key)
         state = inspected.get("State") if isinstance(inspected, dict) else None
         if not isinstance(inspected, dict) or not isinstance(state, dict) or not state.get("Running"):
             raise NotFound("The container does not run: a port needs a running one.", status=409)
         pid = str(int(str(state.get("Pid") or 0)))
         attachment = (f"{self.container.id} {pid}", nested(inspected, "NetworkSettings", "Networks"))
-        if attachment != self._attachment:  # its old address or process ID may be another container's by now
+        if attachment != self._attachment:  # the old address or PID may belong to another container now
             self.route, self._attachment = None, attachment
         return inspected, pid
 
@@ -164,7 +166,7 @@ class Dialer:
         return RelayPipe(await self._cluster.exec(self.container.key, request))
 
     async def _addresses(self, inspected: dict[str, Json]) -> list[str]:
-        """Addresses that the node reaches the container by: those of bridges, not of overlays."""
+        """Returns the container's addresses that its node can reach: those on bridges, not on overlays."""
         if self._cluster.nodes is None:
             return []
         if self.container.network_mode == "host":
@@ -181,11 +183,11 @@ class Dialer:
         return [address for address in addresses if address]
 
     async def _open_ports(self, pid: str) -> Mapping[int, tuple[str, ...]] | None:
-        """Returns the container's listeners; ``None`` where neither its node nor the container can list them."""
+        """Returns the container's listening ports, or ``None`` if neither its node nor the container can list them."""
         table, nodes = "", self._cluster.nodes
         if nodes is not None:
             with contextlib.suppress(BackendError):
-                # Filtered there, or the connections of a busy container would exceed the limit on output.
+                # Filter on the node; a busy container's connections would exceed the output limit.
                 command = f"{_TABLES.format(pid)} | grep -e local_address -e ' 0A '"
                 table = (await nodes.run(self.container.node_id, command)).stdout.decode("ascii", "replace")
         if self._port not in listeners(table):  # a sandboxed runtime hides its sockets from the node
@@ -194,8 +196,10 @@ class Dialer:
         return listeners(table) if "local_address" in table else None
 
     async def _find_relay(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> ForwardRoute:
-        """Finds a program that reaches the port from inside. Raises ``Unreachable`` where nothing listens there, or no
-        program is found."""
+        """Finds a program that can reach the port from inside.
+
+        Raises ``Unreachable`` if there is none or nothing listens.
+        """
         nodes, ports_known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
         if ports_known and self._port not in open_ports:
             others = listing([str(port) for port in sorted(open_ports)], 8)
@@ -221,7 +225,10 @@ class Dialer:
         )
 
     async def _output(self, *command: str) -> str:
-        """Runs a short command in the container; returns its output. Raises ``BackendError``, also past the limits."""
+        """Runs a short command in the container and returns its output.
+
+        Raises ``BackendError``, also if a limit is exceeded.
+        """
         session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
         pipe, output = RelayPipe(session), b""
         try:
@@ -247,22 +254,22 @@ def _relay_command(tool: str, address: str, port: int) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class Forward:
-    """Forwarded port, with what has passed through so far."""
+    """A forwarded port and its traffic counters."""
 
     id: int
     name: str
-    """The container as people call it: ``web.1``."""
+    """Display name of the container, e.g. ``web.1``."""
     node_id: str
     port: int
     address: str
-    """Address that it listens on here."""
+    """Local address that it listens on."""
     local: int
     route: str = ""
-    """How it reaches the container, in words."""
+    """Description of how the container is reached."""
     users: frozenset[int] | None = None
-    """IDs of the users who may connect; ``None`` where that is not checked."""
+    """IDs of the users who may connect; ``None`` if unrestricted."""
     loopback: bool = True
-    """False where other machines may reach it."""
+    """False if other machines may be able to connect."""
     refused: int = 0
     """Number of connections that were refused because of their user."""
     last_refused: bool = False
@@ -273,7 +280,7 @@ class Forward:
     sent: int = 0
     received: int = 0
     problem: str = ""
-    """Why the last connection failed; empty where it did not."""
+    """Why the last connection failed; empty if it succeeded."""
 
     @property
     def listen_address(self) -> str:
@@ -289,7 +296,7 @@ class Forward:
 
 
 class _CountingPipe(PlainPipe):
-    """The local end of a connection: counts what passes."""
+    """Local end of a connection; counts the bytes in both directions."""
 
     def __init__(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, count: Callable[[int, int], None]
@@ -308,10 +315,12 @@ class _CountingPipe(PlainPipe):
 
 
 class Forwards:
-    """All forwarded ports of this process; they end with it."""
+    """All port forwards of this process. They end when it exits."""
 
     def __init__(self, cluster: Cluster, on_problem: Callable[[Forward], None] = lambda _: None) -> None:
-        """``on_problem`` is called when a connection fails or is refused, for another reason than the last one."""
+        """``on_problem`` is called when a connection fails or is refused, unless the reason is the same as last
+        time.
+        """
         self._cluster, self._on_problem = cluster, on_problem
         self.open: dict[int, Forward] = {}
         self._ids = itertools.count(1)
@@ -321,10 +330,13 @@ class Forwards:
     async def add(
         self, key: Key, name: str, port: int, local: int = 0, address: str = "127.0.0.1", *, all_users: bool = False
     ) -> Forward:
-        """Forwards a port of a container. Without ``local`` it gets the same number here, 8080 for 80, or a free one.
-        On a loopback address only our own user may connect, unless ``all_users``. Raises ``BackendError`` where the
-        port is not open, or the local one is taken."""
-        # Only ``docker run -p`` could lead to the port, and never to the container's loopback.
+        """Forwards a container port.
+
+        Without ``local``, the local port is the same number (plus 8000 below 1024) or any free one. On a loopback
+        address only the current user may connect, unless ``all_users`` is set. Raises ``BackendError`` if the port is
+        not open or the local port is in use.
+        """
+        # From our own container, the port could only be exposed by ``docker run -p``, which never reaches its loopback.
         if address not in ("0.0.0.0", "::") and (lacking := own_container.hint(own_container.Part.NETWORK)):
             raise Unreachable(lacking)
         container = await container_at(self._cluster, key)
@@ -346,12 +358,12 @@ class Forwards:
         return self.open[id]
 
     def end(self, id: int) -> None:
-        """Stops listening; open connections go on."""
+        """Stops listening; established connections stay open."""
         if self.open.pop(id, None) is not None:
             self._servers[id].close()
 
     def close(self) -> None:
-        """Ends all, with their connections."""
+        """Stops all forwards and closes their connections."""
         for id in tuple(self.open):
             self.end(id)
         for writer in tuple(self._clients):
@@ -374,7 +386,7 @@ class Forwards:
             self._on_problem(forward)
 
     def _admits(self, forward: Forward, writer: asyncio.StreamWriter) -> bool:
-        """Tells whether a client may connect, and records a refusal. One whose user is unknown may not."""
+        """Returns whether a client may connect, and records a refusal. Clients with an unknown user are refused."""
         if forward.users is None:
             return True
         peer, local = writer.get_extra_info("peername"), writer.get_extra_info("sockname")
@@ -402,7 +414,7 @@ class Forwards:
         except BackendError as error:
             problem = f"{error} {error.hint}".strip()
         except OSError:
-            pass  # either side broke it off
+            pass  # either side aborted the connection
         finally:
             self._add_counts(id, active=-1)
             if id in self.open:
@@ -422,7 +434,7 @@ async def _listen(
             return await asyncio.start_server(serve, address, port)
         except (OSError, UnicodeError) as error:
             failed = error
-    number = int(getattr(failed, "errno", None) or 0)  # that of a name that is not found is negative
+    number = int(getattr(failed, "errno", None) or 0)  # negative for name resolution errors
     if number <= 0 or number == EADDRNOTAVAIL:
         raise Unreachable(f"{address} is no address of this machine.", original=str(failed))
     raise Unreachable(
@@ -447,13 +459,13 @@ async def container_at(cluster: Cluster, key: Key) -> Container:
 
 
 def is_running(snapshot: Snapshot, container: Container) -> bool:
-    """Tells whether a container, or the one that has taken its place, has not stopped."""
+    """Returns whether a container or its replacement is running or paused."""
     current = snapshot.containers.get(successor(snapshot, container).id)
     return current is not None and current.state in ("running", "paused")
 
 
 def successor(snapshot: Snapshot, container: Container) -> Container:
-    """Finds the container that has taken the place of a task's one that was replaced; else returns the same."""
+    """Returns the container that replaced a task's container, or the same one if there is none."""
     current = snapshot.containers.get(container.id)
     slot_name = container.name.removesuffix(f".{container.task_id}")
     if not container.task_id or (current is not None and current.state == "running"):

@@ -1,4 +1,4 @@
-"""Local machine: commands, login shells, and whether an engine is on it. In dnet-tui's image it is the host."""
+"""Commands and login shells on the local machine, which is the host when dnet-tui runs in its image."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from backends.model import EngineInfo
 from backends.own_container import Part
 from backends.transport.pipe import PlainPipe, TcpPipe
 
-#: Bytes that are kept of each stream; the rest is only counted.
+#: Bytes kept per stream; the rest is only counted.
 _MAX_OUTPUT = 256 * 1024
-#: Seconds that a connection to another program may take.
+#: TCP connect timeout in seconds.
 _CONNECT_TIMEOUT = 3.0
 
 
@@ -35,7 +35,7 @@ def _python() -> str:
 
 async def _start(command: str, *, stdin: int, stderr: int) -> subprocess.Process:
     args = own_container.host_command(command) if own_container.inside() else ["sh", "-c", command]
-    # The programs for the nodes take our own Python where this machine has none.
+    # Node helper programs fall back to our Python if this machine has none.
     environ = {**os.environ, "DNET_TUI_PYTHON": _python()}
     try:
         return await asyncio.create_subprocess_exec(
@@ -129,7 +129,7 @@ class LocalSession:
         return await self._process.wait()
 
     async def close(self) -> None:
-        """Ends it with all processes that it started."""
+        """Kills the command and its process group."""
         if self._process.returncode is None:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
@@ -137,9 +137,11 @@ class LocalSession:
 
 
 def why_not_local(endpoint: str, engine: EngineInfo | None, host: str, needs: Part = Part.PROCESSES) -> str:
-    """Returns the reason why an engine is not on this machine, whose name is ``host``; empty where it is, or is not
-    connected yet. A socket may be forwarded here from another machine (``ssh -L``), or into a container: the engine's
-    own name tells. ``needs`` is the part of the host without which our own container is another machine."""
+    """Returns why an engine is not on this machine (``host``); empty if it is, or if it is not connected yet.
+
+    A socket may be forwarded from another machine (``ssh -L``) or into a container, so the engine's name decides.
+    ``needs`` is the host resource without which our own container counts as a different machine.
+    """
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"
     if lacking := own_container.missing(needs):
@@ -150,7 +152,7 @@ def why_not_local(endpoint: str, engine: EngineInfo | None, host: str, needs: Pa
     return ""
 
 
-#: Seconds that a shell has to end by itself after its terminal was closed.
+#: Seconds that a shell gets to exit after its terminal is closed.
 _GRACE = 1.0
 _READ_SIZE = 65536
 
@@ -209,7 +211,7 @@ class LocalShell:
         return b""
 
     async def write(self, data: bytes) -> None:
-        """Sends input; waits while the shell does not take it. Raises ``Disconnected`` once it has ended."""
+        """Sends input; waits while the shell is not reading. Raises ``Disconnected`` once it has exited."""
         view, loop = memoryview(data), asyncio.get_running_loop()
         while view:
             if self._closed:
@@ -236,12 +238,12 @@ class LocalShell:
                 fcntl.ioctl(self._master, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 
     async def wait(self) -> int:
-        """Waits for the exit code; 128 and the signal's number if a signal ended it."""
+        """Waits for the exit code, which is 128 plus the signal number if a signal killed it."""
         code = await self._process.wait()
         return code if code >= 0 else 128 - code
 
     async def close(self) -> None:
-        """Closes the terminal, which sends the shell a hang-up; kills processes that ignore it."""
+        """Closes the terminal, which sends the shell SIGHUP, and kills processes that ignore it."""
         if self._closed:
             return
         self._closed = True
@@ -290,8 +292,10 @@ async def open_local_shell(
 
 
 def _take_terminal() -> None:
-    """Runs in the new process: makes its input its controlling terminal, so that ctrl+c and job control work, even if
-    we were started with those signals ignored, which a login would not pass on either."""
+    """Runs in the child: makes stdin its controlling terminal and resets ignored signals, as a login does.
+
+    Without this, ctrl+c and job control would not work.
+    """
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGTSTP, signal.SIGTTOU):
         signal.signal(number, signal.SIG_DFL)
     fcntl.ioctl(0, termios.TIOCSCTTY, 0)

@@ -1,4 +1,4 @@
-"""Machines of a swarm over SSH: one pool of connections, one resolver, one transport for each node."""
+"""SSH access to a swarm's hosts: one connection pool, one resolver, and a transport per node."""
 
 from __future__ import annotations
 
@@ -25,16 +25,19 @@ from backends.transport.ssh import SshTransport, transport_of
 
 _log = logging.getLogger(__name__)
 
-#: Open files that a swarm of any size may take: up to eight for each node. With the usual limit of 1024, a hundred
-#: nodes would be too many.
+#: Open file limit that suffices for any swarm, at up to eight files per node. The usual 1024 is too low for a hundred
+#: nodes.
 _MAX_OPEN_FILES = 65_536
-#: From so many nodes on, garbage is collected only after so many new objects, for so many seconds.
+#: Node count at which the GC threshold is raised, the raised threshold, and its duration in seconds.
 _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class Machines:
-    """Transports by node ID. ``first`` is the transport to the engine we were started on, set by its creator: if that
-    is SSH, nodes that are not reachable directly are tried through it."""
+    """Transports by node ID.
+
+    ``first`` is the primary engine's transport, set by whoever creates it. If it uses SSH, it is the jump host for
+    nodes that are not directly reachable.
+    """
 
     def __init__(
         self,
@@ -46,7 +49,7 @@ class Machines:
         _raise_file_limit()
         self.pool = SshPool(questions)
         self.on_change: Callable[[], None] = lambda: None
-        """Called after each change of a node's reach or of the user's questions."""
+        """Called when a node's reachability or the pending prompts change."""
         self.pool.answers.on_change(lambda: self.on_change())
         self.resolver = TargetResolver(mappings=mappings)
         self.first: Transport | None = None
@@ -55,7 +58,7 @@ class Machines:
         self._transports: dict[str, SshTransport] = {}
 
     def first_transport(self, spec: EndpointSpec) -> SshTransport:
-        """Creates the transport to the engine we are started on, sharing connections and questions with the nodes."""
+        """Creates the primary engine's transport, which shares connections and prompts with the nodes."""
         transport = transport_of(spec, self.pool, self.resolver, sudo=self.sudo)
         self.first = transport
         return transport
@@ -67,9 +70,11 @@ class Machines:
         on_return: Callable[[], None],
         has_duplicate_name: Callable[[], bool] = lambda: False,
     ) -> SshTransport:
-        """Creates a transport for a node, not opened yet. ``known`` returns the node's present state when it is opened,
-        and ``twin`` tells whether another one has the same host name; ``on_return`` is called when a lost connection is
-        back."""
+        """Creates a transport for a node without opening it.
+
+        ``current_node`` returns the node's state at the time of opening, and ``has_duplicate_name`` whether another
+        node has the same host name. ``on_return`` is called when a lost connection is restored.
+        """
 
         async def resolve() -> Resolution:
             return await self._resolve(self.resolver, current_node(), has_duplicate_name())
@@ -84,8 +89,10 @@ class Machines:
         return transport
 
     async def test(self, node: Node, mapping: NodeMapping) -> Reach:
-        """Tests how a node would be reached with a mapping; connections in use stay. Since the user asked for it,
-        refused logins are tried once more."""
+        """Tests a mapping for a node without affecting open connections.
+
+        The user requested this, so previously refused logins are tried again.
+        """
         resolver = TargetResolver(mappings={node.id: mapping})
         resolution: Resolution | None = None
 
@@ -116,7 +123,7 @@ class Machines:
         return transport.reach if transport is not None else None
 
     def may_use_sudo(self, node_id: str) -> bool:
-        """Tells whether the user has allowed ``sudo -n`` on a node."""
+        """Returns whether the user has allowed ``sudo -n`` on a node."""
         transport = self._transports.get(node_id)
         return transport.sudo if transport is not None else self.sudo
 
@@ -126,7 +133,7 @@ class Machines:
         return transport.link.target if transport is not None and transport.link is not None else None
 
     async def allow(self, node_id: str) -> None:
-        """Permits new attempts at the user's request: reads SSH's configuration anew, and forgets refusals."""
+        """Allows new attempts at the user's request: reloads the SSH configuration and forgets refused logins."""
         self.resolver.forget()
         transport = self._transports.get(node_id)
         if transport is not None:
@@ -138,7 +145,7 @@ class Machines:
         return await open_shell(self.pool, target, command=" ".join(request.command), size=request.size, term=term)
 
     async def run(self, target: SshTarget, command: str, limit: float) -> Completed:
-        """Runs one command on the machine to its end. Raises ``BackendError``."""
+        """Runs a command on the host and waits for it to exit. Raises ``BackendError``."""
         return await run_on(self.pool, target, command, limit=limit)
 
     async def connect(self, target: SshTarget, host: str, port: int) -> TcpPipe:
@@ -157,14 +164,16 @@ class Machines:
         )
 
     def first_login(self) -> SshTarget | None:
-        """Returns the login to the engine we are started on; ``None`` where that is not over SSH."""
+        """Returns the SSH target of the primary engine; ``None`` if it is not reached over SSH."""
         link = self.first.link if isinstance(self.first, SshTransport) else None
         return link.target if link is not None else None
 
 
 def _relax_gc() -> None:
-    """Holds the collector back while nodes are connected: each brings a thousand objects that stay, and looking through
-    them again and again finds nothing."""
+    """Raises the GC threshold while nodes connect.
+
+    Each node adds about a thousand long-lived objects, and scanning them repeatedly frees nothing.
+    """
     before = gc.get_threshold()
     if 0 < before[0] < _GC_THRESHOLD:
         gc.set_threshold(_GC_THRESHOLD)

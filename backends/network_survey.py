@@ -1,7 +1,7 @@
-"""Survey of networks and their users, asked anew of every connected node, for prune, remove and connect.
+"""Fresh survey of networks and their users on every connected node, for prune, remove and connect.
 
-Lists on the screen may be seconds old; before a network is removed no user of it may be missed, so networks and
-containers of each node are fetched once more. A node that cannot be asked is listed with the reason.
+Lists on screen may be seconds old, and no user may be missed before a network is removed, so each node's networks and
+containers are fetched again. Nodes that cannot be queried are listed with the reason.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from backends.model import Container, Image, Kind, LinkState, Network, Node, Ser
 
 _log = logging.getLogger(__name__)
 
-#: Limit in seconds for one node, and maximum of nodes asked at once.
+#: Timeout per node in seconds, and the maximum number of nodes queried concurrently.
 LIMIT, AT_ONCE = 10.0, 16
 _KINDS = (Kind.NETWORK, Kind.CONTAINER)
 
@@ -30,15 +30,15 @@ class Survey:
     """Result of a survey."""
 
     snapshot: Snapshot
-    """Snapshot with networks and containers of the asked nodes, and the present services and tasks."""
+    """Snapshot with the networks and containers of the queried nodes, and the current services and tasks."""
     responded: frozenset[str] = frozenset()
-    """IDs of the nodes that answered; the empty one is a plain engine."""
+    """IDs of the nodes that responded; an empty ID is a standalone engine."""
     missing: tuple[tuple[str, str], ...] = ()
-    """(host name, reason in a few words) of the others, by name."""
+    """(host name, short reason) of the other nodes, sorted by name."""
 
 
 def skip_reason(node: Node, snapshot: Snapshot) -> str:
-    """Returns the reason why a node cannot be asked, in a few words; empty where it can."""
+    """Returns a short reason why a node cannot be queried; empty if it can."""
     if node.id == snapshot.node_id:
         return ""
     if node.state == "down":
@@ -53,8 +53,11 @@ def skip_reason(node: Node, snapshot: Snapshot) -> str:
 
 
 async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, kinds: Collection[Kind] = ()) -> Survey:
-    """Asks all nodes. ``network`` is the ID of one whose endpoints are wanted too; images and volumes are asked for if
-    they are among ``kinds``. Raises ``BackendError`` only if the engine that we were started on does not answer."""
+    """Queries all nodes.
+
+    ``network`` is the ID of a network whose endpoints are needed too. Images and volumes are included if they are in
+    ``kinds``. Raises ``BackendError`` only if the primary engine does not respond.
+    """
     snapshot = cluster.snapshot
     all_kinds = (*_KINDS, *(kind for kind in (Kind.IMAGE, Kind.VOLUME) if kind in kinds))
     primary = await _query_primary(cluster, network, all_kinds)
@@ -81,7 +84,7 @@ async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, k
 
 
 async def _query_primary(cluster: Cluster, network: str, kinds: Sequence[Kind]) -> Mapping[Kind, Sequence[Value]]:
-    """Asks the engine that we were started on; a manager also reports the swarm's networks."""
+    """Queries the primary engine; a manager also reports services and tasks."""
     snapshot, engine = cluster.snapshot, cluster.engine
     by_kind = dict(await _query(engine, snapshot.node_id, network, kinds))
     if snapshot.is_manager:
@@ -111,7 +114,7 @@ def _with_node_id(value: Value, node_id: str) -> Value:
 
 
 def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Value]]]) -> Snapshot:
-    """Replaces the known networks and containers of the asked nodes."""
+    """Returns the snapshot with the objects of the queried nodes replaced."""
     containers = {i: c for i, c in snapshot.containers.items() if c.node_id not in by_node}
     networks = {i: n for i, n in snapshot.networks.items() if not n.is_swarm and n.node_id not in by_node}
     services, tasks = dict(snapshot.services), dict(snapshot.tasks)
@@ -146,7 +149,7 @@ def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Val
 
 
 def _add(networks: dict[str, Network], network: Network, is_primary: bool) -> None:
-    """Merges reports of a swarm network: a manager's counts more than a worker's; endpoints are collected from all."""
+    """Merges reports of a swarm network. The primary engine's takes precedence; endpoints are collected from all."""
     before = networks.get(network.id)
     if before is None:
         networks[network.id] = network

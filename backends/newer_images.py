@@ -1,4 +1,4 @@
-"""Whether a registry has a newer image for a tag that services, containers and nodes use; engines ask it."""
+"""Checks, through the engine, whether registries have newer images for the tags in use."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ from backends.errors import BackendError
 from backends.model import Container, Image, Service
 from backends.state.wording import short_image
 
-#: Seconds that a registry may take, and how many are asked at once.
+#: Registry timeout in seconds, and the number of concurrent requests.
 _TIMEOUT, _CONCURRENCY = 20.0, 6
 
 
 @dataclass(frozen=True, slots=True)
 class ImageComparison:
-    """What a registry says of an image in use."""
+    """Result of comparing an image in use with its registry."""
 
     name: str
-    """The service or container; of an image its tag."""
+    """Name of the service or container, or the tag of an image."""
     image: str
     """With its tag."""
     newer: bool = False
     problem: str = ""
-    """Why it cannot be told, as a sentence part."""
+    """Why the comparison was not possible, as a sentence fragment."""
 
 
 async def compare(cluster: Cluster, objects: Collection[Service | Container | Image]) -> tuple[ImageComparison, ...]:
@@ -56,7 +56,7 @@ async def compare(cluster: Cluster, objects: Collection[Service | Container | Im
 
 
 async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str) -> tuple[set[str], str]:
-    """The digests that the image in use has in the repository of ``name``, and what to say where there are none."""
+    """Returns the image's digests in the repository of ``name``, and the reason to report if there are none."""
     if isinstance(obj, Service):
         return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest"
     engine = await cluster.engine_at(obj.node_id)
@@ -76,8 +76,11 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
 
 
 def _may_query_registry(details: Json, image: Image, name: str) -> bool:
-    """Decides for an image of the containerd store, where built images have a digest too. A name without a registry
-    means Docker Hub, which must not learn the names of private images."""
+    """Returns whether a registry may be queried for an image in the containerd store.
+
+    Locally built images have a digest there too. A name without a registry means Docker Hub, which must not learn the
+    names of private images.
+    """
     pulls = nested(details, "Identity", "Pull") or ()
     if repository(name) in {repository(with_tag(str(nested(pull, "Repository")))) for pull in pulls}:
         return True
@@ -89,7 +92,7 @@ def _may_query_registry(details: Json, image: Image, name: str) -> bool:
 
 
 async def _registry_digest(cluster: Cluster, image: str) -> str:
-    """The digest that a tag stands for now."""
+    """Returns the digest that a tag currently points to."""
     headers = {"X-Registry-Auth": await asyncio.to_thread(registry_auth, image)}
     path = f"/distribution/{image_segments(image)}/json"
     return str(

@@ -1,7 +1,7 @@
-"""The container that dnet-tui itself may run in, and which parts of the host it was given.
+"""The container that dnet-tui itself may run in, and which host resources it has access to.
 
-The image's ``entrypoint.sh`` finds the parts, and names them in ``DNET_TUI_CONTAINER``. Outside the image that variable
-is not set, and nothing is missing.
+The image's ``entrypoint.sh`` detects them and lists them in ``DNET_TUI_CONTAINER``. Outside the image the variable is
+unset and nothing counts as missing.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from enum import Enum
 from backends import folders
 
 _VARIABLE = "DNET_TUI_CONTAINER"
-#: The image's nsenter, which keeps the user, with the namespaces of the host's first process.
+#: The image's nsenter, which keeps the current user, targeting the namespaces of the host's PID 1.
 _ENTER = ("/usr/libexec/dnet-tui-nsenter", "--all", "--no-fork", "--target", "1")
 
 NO_GUARDS = "This container cannot see your configuration, so its read-only and production guards do not apply."
@@ -20,7 +20,7 @@ CONFIG_HINT = 'To bring it, add -v "$HOME:$HOME" -e HOME to docker run; if you h
 
 
 class Part(Enum):
-    """A part of the host: its name on screen, and the options of ``docker run`` that bring it."""
+    """A host resource: its display name, and the ``docker run`` options that provide it."""
 
     SOCKET = ("Docker socket", "-v /var/run/docker.sock:/var/run/docker.sock")
     NETWORK = ("network", "--network host")
@@ -30,12 +30,12 @@ class Part(Enum):
 
 
 def inside() -> bool:
-    """Tells whether dnet-tui runs in its image."""
+    """Returns whether dnet-tui is running in its own image."""
     return bool(os.environ.get(_VARIABLE))
 
 
 def missing(part: Part) -> str:
-    """Says that a part is missing and which options bring it, without a full stop; empty where it is there."""
+    """Returns a message, without a full stop, on how to provide a missing resource; empty if it is available."""
     if not inside() or part.name.lower() in os.environ[_VARIABLE].split():
         return ""
     what, options = part.value
@@ -48,8 +48,10 @@ def hint(part: Part) -> str:
 
 
 def config_missing() -> bool:
-    """Tells whether the user may have a configuration that the container cannot see. That a file does not exist counts
-    only in the host's home folder, or where ``DNET_TUI_NO_CONFIG=1`` says that there is none."""
+    """Returns whether the user may have a configuration that the container cannot see.
+
+    A missing file is trusted only in the host's home directory, or with ``DNET_TUI_NO_CONFIG=1``.
+    """
     path = folders.config_file()
     if not inside() or os.path.exists(path) or os.environ.get("DNET_TUI_NO_CONFIG") == "1":
         return False

@@ -1,4 +1,4 @@
-"""The user at the other end of a TCP connection within this machine. Only Linux tells."""
+"""Identifies the user at the other end of a local TCP connection. Linux only."""
 
 from __future__ import annotations
 
@@ -35,8 +35,11 @@ def user_name(uid: int) -> str:
 
 
 def peer_user(peer: Address, local: Address) -> int | None:
-    """Returns the user whose socket at ``peer`` is connected to ``local``. ``None`` where no process has such a socket:
-    the client is on another machine, or has closed it already, after which the kernel reports user 0."""
+    """Returns the ID of the user whose socket at ``peer`` is connected to ``local``.
+
+    Returns ``None`` if no process has such a socket: the client is on another machine, or has already closed it, after
+    which the kernel reports user 0.
+    """
     uid, inode = _from_netlink(peer, local) or _from_proc(peer, local) or (0, 0)
     return uid if inode else None
 

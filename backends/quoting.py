@@ -9,7 +9,7 @@ from typing import LiteralString
 
 #: A terminal acts on these before the shell sees any quote: a pasted ``^U`` deletes the line up to it.
 _CONTROL = re.compile(r"[\x01-\x09\x0b-\x1f\x7f-\x9f]")
-#: NUL stays, and the line is refused: no argument can hold it, and its escape would silently end the word.
+#: NUL is not escaped, so the line is rejected: no argument can hold it, and an escape would silently truncate the word.
 _ESCAPED = re.compile(r"[\x01-\x1f\x7f-\x9f'\\]")
 
 
@@ -21,7 +21,7 @@ def quote(argument: str) -> str:
 
 
 def quote_path(path: str) -> str:
-    """Quotes a path, but for a leading ``~/``, which the shell has to expand."""
+    """Quotes a path, except for a leading ``~/``, which the shell has to expand."""
     return f"~/{quote(path[2:])}" if path.startswith("~/") else quote(path)
 
 

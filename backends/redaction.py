@@ -1,7 +1,7 @@
 """Hides secrets in everything that is shown or stored: screen, journal, log, reports and drafts.
 
-``redacted_text`` finds them; the other functions add what the structure around a text says. All take linear time: a
-pattern is anchored, bounded, or consumes what it has read.
+``redacted_text`` finds them in plain text; the other functions also use the surrounding structure. All run in linear
+time: every pattern is anchored, bounded, or consumes what it has read.
 """
 
 from __future__ import annotations
@@ -10,10 +10,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-#: Stands in place of a secret.
+#: Replaces a secret.
 HIDDEN = "***"
 
-#: Makes a name secret wherever it stands.
+#: Makes a name secret wherever it occurs in it.
 _SECRET_PART = re.compile(r"pass(?:word|wd|phrase|code)|secret(?!ar)|credential|authori[sz]ation|webhook")
 #: The words of a name: ``DB_PASS``, ``apiKey``, ``APIKey``.
 _WORD_OF_NAME = re.compile(r"[A-Z]?[a-z]++|[A-Z]+(?![a-z])")
@@ -30,9 +30,9 @@ _ORDINARY_WORD = re.compile(
 )
 #: Kernel parameters and the subjects of constraints: ``net.core.somaxconn``, ``node.labels.key``.
 _PUBLIC_PREFIXES = ("net.", "kernel.", "node.labels.", "engine.labels.")
-#: Options with a secret name that no secret follows.
+#: Options that have a secret-looking name but no secret value.
 _PUBLIC_OPTION = re.compile(r"^--(?:no|with|skip|secret)-(?!key)|-(?:stdin|file|path|dir|timeout|connections)$")
-#: Names that count before a colon. Sentences have colons too, so ``secret: not found`` is not among them.
+#: Names that are secret before a colon. Prose has colons too, so ``secret: not found`` does not match.
 _FIELD_NAME = re.compile(
     r"(?:password|passwd|passphrase|authorization|cookie|apikey|[_.-](?:pass|pwd?|token|secret|key|auth))$"
     r"|(?-i:(?:^|\.)[A-Z0-9_]++|[a-z](?:Pass|Token|Secret|Key))$",
@@ -73,7 +73,7 @@ _SEPARATORS = (";", "&", "|", "\n")
 _NAME_OPTIONS = ("--name", "--network", "--hostname")
 #: Values of docker's ``-p``.
 _PORT_MAPPING = re.compile(r"(?:[\d.]{7,15}:)?[\d-]{1,11}:[\d-]{1,11}(?:/\w{3,4})?|(?:published|target|mode)=[\w=,-]++")
-#: Words of a command line after which a password stands without an option.
+#: Command-line words that are followed by a positional password.
 _ARGUMENT = r"[^\s;&|]{1,256}+ ++"
 _HASH_OPTIONS = r"(?:-\w{1,8}+ ++|(?:(?<=C )|(?<=-r ))\d++ ++){0,4}+"
 _BEFORE_ARGUMENT = (
@@ -166,7 +166,7 @@ _BARE_LOGIN = re.compile(
 #: The rules of a Redis user, up to a ``>password``: in an ACL file, after ``--user`` or ``ACL SETUSER``.
 _ACL_RULES = r"""(?i:\b(?:set)?user)["']?,? ++[^\s>]{1,256}+ ++["']?on["']?,? ++(?:[^\s>;|]{1,256}+ ++){0,5}+"""
 _BEFORE_ACL_PASSWORD = re.compile(rf"{_ACL_RULES}(?:>\S++ ++)*+\Z")
-#: Secrets that are known by their form; the first group stays.
+#: Secrets recognised by their format; the first group is kept.
 _BY_FORMAT = (
     re.compile(r"()SWM(?:TKN|KEY)-[\w-]++"),
     re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
@@ -180,7 +180,7 @@ _BY_FORMAT = (
         r"""(?:chpasswd|[^|\n]{0,256}--password-stdin))"""
     ),
 )
-#: What a password follows: the words of a command, SQL, and ``db.auth`` of MongoDB.
+#: Text that precedes a password: command words, SQL, and MongoDB's ``db.auth``.
 _BEFORE_SECRET = re.compile(
     rf"{_BEFORE_ARGUMENT}"
     rf"|(?i:\bidentified ++(?:with ++\w++ ++)?by ++|\b(?:with|encrypted|login) ++password ++)(?={_QUOTE})"
@@ -252,7 +252,7 @@ def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) ->
 
 
 def redacted_body(body: Any, field: str = "") -> Any:
-    """Redacts JSON of the Engine API; ``field`` is the key that it stands under."""
+    """Redacts Engine API JSON; ``field`` is the key that holds ``body``."""
     if isinstance(body, Mapping):
         return {key: _redacted_member(body, key, field) for key in body}
     if field in _SECRET_FIELDS and body:
@@ -336,7 +336,7 @@ class _Options:
 
 
 def _positional_spans(text: str) -> Iterator[tuple[int, int]]:
-    """Yields start and end of the passwords that are known by the words before them."""
+    """Yields the spans of passwords that are recognised by the preceding words."""
     position = 0
     while before := _BEFORE_SECRET.search(text, position):
         start, end = _value_at(text, before.end())
@@ -442,7 +442,7 @@ def _indented_lines(text: str, start: int, indent: str) -> tuple[int, int]:
 
 
 def _assigned_value(text: str, name: int, start: int, starts_argument: bool) -> tuple[int, int]:
-    """Returns the span of the value at ``start``, given the argument that the name at ``name`` stands in."""
+    """Returns the span of the value at ``start``, considering the argument that contains the name at ``name``."""
     if text[start : start + 1] in "'\"":
         return _value_at(text, start)
     if text.endswith(("'", '"'), 0, name):  # 'NAME=a b': the quote before the name ends the value

@@ -1,7 +1,7 @@
-"""Interfaces and routes of all reachable nodes: read when a form needs them, kept for a minute.
+"""Interfaces and routes of all reachable nodes, read when a form needs them and cached for a minute.
 
-This machine is read from ``/proc``; others run one command each over the existing connections to their engines. A node
-that cannot be asked is listed with the reason.
+The local machine is read from ``/proc``; each other node runs one command over its existing connection. Nodes that
+cannot be queried are listed with the reason.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from backends.routes_text import COMMAND, FILES, HostInterface, RouteTable, pars
 
 _log = logging.getLogger(__name__)
 
-#: Seconds for which an answer is valid.
+#: Cache lifetime in seconds.
 CACHE_TTL = 60.0
-#: Limit in seconds for one node, and maximum of nodes asked at once.
+#: Timeout per node in seconds, and the maximum number of nodes queried concurrently.
 LIMIT, AT_ONCE = 8.0, 16
 
 
@@ -46,13 +46,13 @@ class NodeRoutes:
 
 @dataclass(frozen=True, slots=True)
 class KnownRoutes:
-    """Routes found so far, and the nodes that were not asked."""
+    """Routes found so far, and the nodes that were not checked."""
 
     machines: tuple[NodeRoutes, ...] = ()
     missing: tuple[tuple[str, str], ...] = ()
-    """(host name, reason in a few words), by name."""
+    """(host name, short reason), sorted by name."""
     at: float | None = None
-    """Seconds since the epoch; ``None`` is never."""
+    """Time of the last query in seconds since the epoch; ``None`` if there was none."""
 
     @property
     def routes(self) -> tuple[SubnetRoute, ...]:
@@ -68,20 +68,20 @@ class RouteSource(Protocol):
 
     @property
     def cached(self) -> KnownRoutes:
-        """Routes that are known without asking."""
+        """Routes from the last query."""
 
     async def fetch(self, *, force: bool = False) -> KnownRoutes:
-        """Asks all nodes if the known answers are older than a minute, or ``anew``. Never raises ``BackendError``."""
+        """Queries all nodes if the cache is older than a minute or ``force`` is set. Never raises ``BackendError``."""
 
 
 def machine_of(node_id: str, node: str, table: RouteTable) -> NodeRoutes:
-    """Assigns a machine's answer to a node of the swarm."""
+    """Associates a host's route table with a swarm node."""
     routes = tuple(SubnetRoute(line.subnet, node, line.interface, node_id, line.direct) for line in table.routes)
     return NodeRoutes(node_id, node, routes, table.interfaces, table.default_interface)
 
 
 def read_local(root: Path = Path("/")) -> RouteTable:
-    """Reads this machine's routes, as our own network namespace has them."""
+    """Reads the local routes, as seen from our own network namespace."""
     files = {name: _text(root / "proc/net" / name) for name in FILES}
     rows = []
     for path in sorted((root / "sys/class/net").glob("*")):
@@ -108,7 +108,7 @@ class RouteCache:
         host: Callable[[], str] = lambda: _text(Path("/proc/sys/kernel/hostname")).strip(),
         limit: float = LIMIT,
     ) -> None:
-        """``here`` reads this machine, ``host`` is its name, ``limit`` is in seconds for each node."""
+        """``local`` reads this machine's routes, ``host`` returns its name, and ``limit`` is the timeout per node."""
         self._cluster, self._clock, self._read_local, self._host, self._limit = cluster, clock, local, host, limit
         self._cached = KnownRoutes()
         self._pending: asyncio.Task[KnownRoutes] | None = None
@@ -158,7 +158,7 @@ class RouteCache:
         return why or await self._query_over_ssh(node.id, node.name)
 
     async def _query_over_ssh(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Asks a machine over SSH; the empty ID is that of a plain engine which is itself reached so."""
+        """Queries a host over SSH. An empty ID is a standalone engine that is itself reached over SSH."""
         nodes = self._cluster.nodes
         if nodes is None:
             return "not asked: other nodes are left alone"
@@ -176,7 +176,7 @@ class RouteCache:
         return machine_of(node_id, name, table)
 
     async def _query_local(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Reads this machine, if the engine is on it: a forwarded socket belongs to another one."""
+        """Reads the local routes if the engine runs here; a forwarded socket belongs to another machine."""
         why = why_not_local(self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), Part.NETWORK)
         if why:
             return f"not asked: {why}"
@@ -184,13 +184,13 @@ class RouteCache:
 
 
 def _skip_reason(link: Link | None, links: Mapping[str, Link]) -> str:
-    """Returns the known reason why a node cannot be asked."""
+    """Returns why a node cannot be queried, if that is already known."""
     if link is None or link.state in (LinkState.LIVE, LinkState.CONNECTING):
         return ""
     return _short(link.problem, "") or "not reached"
 
 
 def _short(text: str, name: str) -> str:
-    """Shortens a sentence for the end of a row: ``host key changed``."""
+    """Shortens an error message for the end of a row: ``not checked: host key changed``."""
     reason = text.removeprefix(f"{name}: ").strip().rstrip(".")
     return f"not asked: {reason[:1].lower()}{reason[1:]}" if reason else ""

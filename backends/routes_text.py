@@ -1,4 +1,4 @@
-"""Parser of a Linux machine's interfaces and routes, from the kernel's texts. Pure."""
+"""Parses a Linux host's interfaces and routes from ``/proc`` and ``/sys`` text. Does no I/O."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _REJECT, _LOCAL_FLAG = 0x0200, 0x80000000
 
 @dataclass(frozen=True, slots=True)
 class HostInterface:
-    """Interface, loopback excepted."""
+    """Network interface other than loopback."""
 
     name: str
     addresses: tuple[str, ...] = ()
@@ -34,17 +34,17 @@ class HostInterface:
 
 @dataclass(frozen=True, slots=True)
 class RouteLine:
-    """Route to a subnet, default ones excepted."""
+    """Route to a subnet; never a default route."""
 
     subnet: str
     interface: str
     direct: bool = True
-    """True if the interface itself is in the subnet: no router between."""
+    """True if the subnet is directly connected, without a gateway."""
 
 
 @dataclass(frozen=True, slots=True)
 class RouteTable:
-    """Answer of one machine."""
+    """Routes and interfaces of one host."""
 
     routes: tuple[RouteLine, ...] = ()
     interfaces: tuple[HostInterface, ...] = ()
@@ -53,7 +53,7 @@ class RouteTable:
 
 
 def sections(text: str) -> dict[str, str]:
-    """Splits the answer to :data:`COMMAND` by the names of its sections."""
+    """Splits the output of :data:`COMMAND` into its named sections."""
     by_name: dict[str, list[str]] = {}
     rows: list[str] = []
     for row in text.splitlines():
@@ -65,7 +65,7 @@ def sections(text: str) -> dict[str, str]:
 
 
 def parse_routes(files: Mapping[str, str]) -> RouteTable:
-    """Parses all sections; a missing or odd one counts as empty."""
+    """Parses all sections; a missing or malformed one counts as empty."""
     ipv4, default_interface = _routes4(files.get("route", ""))
     ipv6 = _routes6(files.get("ipv6_route", ""))
     routes = tuple(dict.fromkeys([*ipv4, *ipv6]))
@@ -93,7 +93,7 @@ def _routes4(text: str) -> tuple[list[RouteLine], str]:
 
 
 def _byte_order(masks: Iterable[str]) -> str:
-    """Guesses the byte order of the numbers, which is the kernel's own: only in the right one masks have no gaps."""
+    """Guesses the kernel's byte order: netmasks are contiguous only in the right one."""
     for mask in masks:
         try:
             number = int(mask, 16)

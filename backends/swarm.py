@@ -1,6 +1,6 @@
-"""The swarm with the engines of its other nodes, over SSH: connected when the screen first needs them.
+"""The swarm including the engines of its other nodes, connected over SSH when the screen first needs them.
 
-This module neither knows SSH nor imports it before a node is needed: ``backends.machines`` does.
+All SSH code is behind ``backends.machines``, which is not imported until a node is needed.
 """
 
 from __future__ import annotations
@@ -33,16 +33,16 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
-#: Kinds that each node has of its own: a screen that shows them needs all engines. ``ENGINE`` stands for itself.
+#: Kinds that are local to each node; a screen that shows them needs all engines.
 PER_NODE = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.ENGINE})
-#: Seconds that a request waits for a node's connection, unless the user has to answer first.
+#: Seconds that a request waits for a node's connection, unless a prompt is pending.
 CONNECT_TIMEOUT = 20.0
-#: Seconds in which changes of the nodes' reach are gathered.
+#: Seconds over which reachability changes are batched.
 REACH_DEBOUNCE = 0.05
 
 
 class SwarmCluster(EngineCluster):
-    """Cluster whose other nodes are reached over SSH. ``nodes`` is itself."""
+    """Cluster whose other nodes are reached over SSH. It also implements ``Nodes``."""
 
     def __init__(
         self,
@@ -74,10 +74,10 @@ class SwarmCluster(EngineCluster):
         return self._machines_instance
 
     def init_ssh(self) -> None:
-        """Creates the SSH machines at once: the first engine is reached over SSH, and its questions must be shown."""
+        """Sets up SSH immediately, so that prompts are shown when the primary engine is reached over SSH."""
         _ = self._machines
 
-    # -- what the screen asks ---------------------------------------------------------------------------
+    # -- interface for the screen -----------------------------------------------------------------------
 
     @property
     def nodes(self) -> SwarmCluster | None:
@@ -112,7 +112,7 @@ class SwarmCluster(EngineCluster):
         return self._machines_instance.reach(node_id) if self._machines_instance is not None else None
 
     def watch(self, interest: Interest) -> None:
-        """Sets the data that the screen needs; the first that every node has of its own, as its load, connects all."""
+        """Sets the data that the screen needs. The first request for per-node data connects all nodes."""
         super().watch(interest)
         if self._reach and not self._connect_all and (interest.load or interest.traffic or interest.kinds & PER_NODE):
             self._connect_all = True
@@ -125,7 +125,7 @@ class SwarmCluster(EngineCluster):
         super().retry()
 
     async def try_again(self, node_id: str) -> None:
-        """Permits new attempts at the user's request: reads SSH's configuration anew, and forgets refusals there."""
+        """Allows new attempts at the user's request: reloads the SSH configuration and forgets refused logins."""
         node = self.snapshot.nodes.get(node_id)
         if node is None or node_id == self.snapshot.node_id:
             return
@@ -187,7 +187,7 @@ class SwarmCluster(EngineCluster):
             _log.warning("SSH connections did not end in time")
 
     def _reach_changed(self) -> None:
-        """Gathers changes, since hundreds of connections being opened report each step."""
+        """Batches notifications, because hundreds of opening connections each report every step."""
         if self._notify_timer is None:
             self._notify_timer = asyncio.get_running_loop().call_later(REACH_DEBOUNCE, self._notify_reach)
 
@@ -204,7 +204,7 @@ class SwarmCluster(EngineCluster):
             self._connector = SshHostConnector(self, self._machines, self._engine_for, self._machines.sudo)
         return self._connector
 
-    # -- nodes come and go ------------------------------------------------------------------------------
+    # -- nodes joining and leaving ----------------------------------------------------------------------
 
     def _changed(self, changes: Changes) -> None:
         if Kind.NODE in changes.kinds or changes.links:
@@ -216,8 +216,8 @@ class SwarmCluster(EngineCluster):
         if snapshot.engine is None or (snapshot.in_swarm and Kind.NODE not in snapshot.listed):
             return
         if self._syncing:
-            return  # each node added is reported, which leads here again
-        # The engine we were started on is not connected a second time, even if another one answers there now.
+            return  # adding a node emits a change, which re-enters this method
+        # Never connect to the primary engine a second time, even if a different engine responds there now.
         others = snapshot.nodes.keys() - {snapshot.node_id}
         if others == self._connected:
             return
@@ -248,12 +248,12 @@ class SwarmCluster(EngineCluster):
         self.add(node_id, self._engine_for(transport))
 
     def _has_duplicate_name(self, node_id: str) -> bool:
-        """Tells whether another node has the same host name, as machines have that were cloned from one image."""
+        """Returns whether another node has the same host name, as with machines cloned from one image."""
         nodes = self.snapshot.nodes
         mine = nodes.get(node_id)
         return mine is not None and any(n.hostname == mine.hostname and n.id != node_id for n in nodes.values())
 
-    # -- one node is needed -----------------------------------------------------------------------------
+    # -- connecting a single node on demand -------------------------------------------------------------
 
     def _node_of(self, key: Key) -> str:
         snapshot = self.snapshot
@@ -264,7 +264,7 @@ class SwarmCluster(EngineCluster):
         return ""
 
     async def _ensure_connected(self, node_id: str) -> None:
-        """Waits until a node's engine has answered, or has failed to."""
+        """Connects a node if necessary, and waits until its engine has responded or failed."""
         snapshot = self.snapshot
         if not self._reach or not node_id or node_id == snapshot.node_id or node_id not in snapshot.nodes:
             return
@@ -285,7 +285,7 @@ class SwarmCluster(EngineCluster):
             raise Unreachable(f"{snapshot.nodes[node_id].name}: {link.problem}", hint=link.hint)
 
     def _awaits_prompt(self, node_id: str) -> bool:
-        """Tells whether a node waits for an answer of the user."""
+        """Returns whether a node's login is waiting for the user to answer a prompt."""
         reach = self.reach(node_id)
         return reach is not None and reach.link is not None and reach.link.phase == "asking"
 
@@ -310,7 +310,7 @@ class SwarmCluster(EngineCluster):
             try:
                 await self._ensure_connected(node_id)
             except BackendError:
-                # The engine may refuse us although the machine does not.
+                # The SSH login may work even though the engine refuses us.
                 target = self._machines.target(node_id)
                 if target is None:
                     raise
@@ -332,9 +332,12 @@ def open_swarm(
     interest: Interest = FIRST_INTEREST,
     reach: bool = True,
 ) -> SwarmCluster:
-    """Creates the swarm behind an endpoint, not connected yet. ``first`` creates the client of the endpoint's own
-    engine, ``engine_for`` those of other nodes; ``mappings`` are the user's, ``sudo`` permits trying ``sudo -n docker``
-    there; without ``reach`` the other nodes are ignored. Raises ``BackendError`` for an invalid endpoint."""
+    """Creates the cluster for an endpoint without connecting.
+
+    ``first`` creates the client for the endpoint's own engine, and ``engine_for`` those for other nodes. ``sudo``
+    allows trying ``sudo -n docker`` on them. Without ``reach``, other nodes are ignored. Raises ``BackendError`` for an
+    invalid endpoint.
+    """
     instances: list[Machines] = []
 
     def machines() -> Machines:

@@ -1,4 +1,4 @@
-"""The application: themes, the connection and the bridge to the one screen. No Docker words."""
+"""The Textual application: themes, the connection, and the bridge to the main screen. Contains no Docker logic."""
 
 from __future__ import annotations
 
@@ -36,20 +36,20 @@ from tui.terminal.clipboard import wrapped
 from tui.widgets.paint import Painter
 
 _log = logging.getLogger(__name__)
-#: Errors of ours that are survived one after the other; a screen that fails at each painting would never end.
+#: Number of unhandled errors that the app survives; a screen that fails on every paint would otherwise loop forever.
 _MAX_ERRORS = 20
-#: Seconds after the start at which alarms begin, and memory is tidied once; before that the first list is made.
+#: Seconds after startup until alarms start and the heap is frozen, so that the first list is not delayed.
 STARTUP_DELAY = 2.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Appearance:
-    """Look on the terminal: colours, symbols and frame rate."""
+    """Terminal appearance: colours, symbols and frame rate."""
 
     choice: ColorMode = field(default_factory=ColorMode)
     ascii: bool = False
     interval: float = INTERVAL
-    """Seconds between two frames at least."""
+    """Minimum seconds between two frames."""
 
 
 def _palette_provider() -> type[Provider]:
@@ -62,7 +62,7 @@ class DnetApp(App[object], inherit_bindings=False):
     """Runs one session at a time on one screen."""
 
     TITLE = "dnet-tui"
-    # ``ctrl+p`` is an action of ours, so that it can be remapped: Textual's own binding is put out of the way.
+    # ``ctrl+p`` is one of our actions so that it can be remapped; Textual's own binding is moved to an unused key.
     COMMAND_PALETTE_BINDING = "f24"
     COMMANDS = {_palette_provider}  # noqa: RUF012
     CSS_PATH = "styles/app.tcss"
@@ -79,8 +79,7 @@ class DnetApp(App[object], inherit_bindings=False):
         problems: Sequence[str] = (),
         takeover: Takeover | None = None,
     ) -> None:
-        """``problems`` are sentences about the configuration, said at the start. ``takeover`` is given in a real
-        terminal."""
+        """``problems`` are configuration warnings shown at startup. ``takeover`` is set only in a real terminal."""
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
         self.session = session
@@ -89,9 +88,9 @@ class DnetApp(App[object], inherit_bindings=False):
         self.painter = Painter(palette(self.appearance.choice), ascii=self.appearance.ascii)
         self.animation_level = "none"
         self.crash: Exception | None = None
-        """An error of ours that could not be survived."""
+        """The internal error that ended the app."""
         self.exit_callback: Callable[[int], None] | None = None
-        """Is told the exit code as soon as it is known that the program will end."""
+        """Called with the exit code as soon as the program starts to exit."""
         self._start = start
         self._takeover = takeover
         self._demo_if_none = demo_if_none
@@ -100,11 +99,11 @@ class DnetApp(App[object], inherit_bindings=False):
         self._errors = 0
         self._first_list_reported = False
         self._missed = False
-        """Whether a frame came while there was no screen yet."""
+        """Whether a frame arrived before the screen was mounted."""
         self.main = MainScreen(session, keymap, start)
 
     def get_default_screen(self) -> Screen[None]:
-        """The main screen takes the place of Textual's empty one."""
+        """Returns the main screen instead of Textual's empty one."""
         return self.main
 
     def _build_driver(self, headless: bool, inline: bool, mouse: bool, size: tuple[int, int] | None) -> Driver:
@@ -114,10 +113,10 @@ class DnetApp(App[object], inherit_bindings=False):
         return driver
 
     async def on_event(self, event: Event) -> None:
-        """Keys and pastes wait for the takeover, and take a short way to the main screen."""
+        """Queues keys and pastes during the takeover; afterwards delivers them directly to the main screen."""
         typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
         if isinstance(event, MouseEvent) and self._takeover is not None:
-            return  # it would overtake the keys, and meet rows that were not on screen
+            return  # it would overtake queued keys and hit rows that were not on screen
         if typed and self._takeover is not None:
             self._takeover.keys.append(event)
         elif typed and self.screen is self.main:
@@ -126,12 +125,14 @@ class DnetApp(App[object], inherit_bindings=False):
             await super().on_event(event)
 
     def deliver(self, event: Event) -> None:
-        """Passes a key or a paste on. No widget of the main screen takes any, and each on the way would cost time."""
+        """Forwards a key or paste, bypassing the main screen's widgets: none handles input, and each would add
+        latency.
+        """
         self.app_focus = True
         (self.main if self.screen is self.main else self.focused or self.screen)._forward_event(event)
 
     def gather_frames(self) -> None:
-        """Has the next page sent to the terminal once it is complete."""
+        """Buffers output so that the next page reaches the terminal only when it is complete."""
         if isinstance(self._driver, FrameDriver):
             self._driver.batch_frames()
 
@@ -141,26 +142,26 @@ class DnetApp(App[object], inherit_bindings=False):
         return isinstance(self._driver, FrameDriver) and self._driver.behind
 
     def copy_to_clipboard(self, text: str) -> None:
-        """By OSC 52, which passes through SSH, and through what else is known to be in between."""
+        """Copies with OSC 52, which works over SSH, and also wraps it for a detected terminal multiplexer."""
         super().copy_to_clipboard(text)
         through = wrapped(text, os.environ)
         if through and self._driver is not None:
             self._driver.write(through)
 
     def notice(self, text: str) -> None:
-        """A notification of the terminal."""
+        """Sends a terminal notification."""
         from tui.terminal.notice import notice
 
         if self._driver is not None:
             self._driver.write(notice(text, os.environ))
 
     async def on_load(self) -> None:
-        """Comes before the screen is made."""
+        """Runs before the screen is created."""
         if self._takeover is not None:
             await self._takeover.catch_up(self.session.cluster)
 
     async def on_mount(self) -> None:
-        """Begins to connect; the first frame shows that it does."""
+        """Starts connecting; the first frame shows the connecting state."""
         if self._problems:
             self.main.toast.show_message("  ".join(self._problems), "warn")
         if self._takeover is None or self._takeover.snapshot is None:
@@ -199,7 +200,7 @@ class DnetApp(App[object], inherit_bindings=False):
             self.main.start_task(offer_recovery(self.main, explicit=False), "unfinished changes")
 
     def now(self) -> RenderContext:
-        """The cluster as it is known now, with all that drawing depends on."""
+        """Returns the current cluster state and everything else that rendering depends on."""
         session = self.session
         snapshot, nodes = session.cluster.snapshot, session.cluster.nodes
         if self._takeover is not None and self._bridge is None:
@@ -237,13 +238,13 @@ class DnetApp(App[object], inherit_bindings=False):
             self._missed = True
 
     def screen_mounted(self) -> None:
-        """The screen can be told of frames now: of what came before it could, too."""
+        """Marks the screen as ready for frames, and delivers any that it missed."""
         if self._missed and self._bridge is not None:
             self._missed = False
             self._bridge.flush(whole=True)
 
     def _report_first_list(self, ctx: RenderContext) -> None:
-        """Says once that the first list stands on the screen, or that there is none to come."""
+        """Reports, once, that the first list is on screen or that there will be none."""
         snapshot = ctx.snapshot
         waiting = snapshot.link.state is LinkState.CONNECTING or (
             snapshot.is_manager and not self.main.page.interest.kinds <= snapshot.listed.keys()
@@ -262,10 +263,10 @@ class DnetApp(App[object], inherit_bindings=False):
         """Textual dismantles the screen on exit before ``on_unmount`` can stop the updates."""
         return self.is_running and self.main.is_mounted
 
-    # Another session
+    # Switching sessions
 
     def use(self, session: Session) -> None:
-        """Leaves the connection for another one."""
+        """Switches to another session and closes the current one."""
         old = self.session
         if self._bridge is not None:
             self._bridge.stop()
@@ -280,14 +281,14 @@ class DnetApp(App[object], inherit_bindings=False):
         self.run_worker(change(), name="session", group="session", exit_on_error=False)
 
     def use_demo(self, reason: str = "") -> None:
-        """The built-in demo cluster."""
+        """Switches to the built-in demo cluster."""
         if self.session.demo:
             self.main.hint("this is the demo already")
             return
         self.use(self.composer.demo(reason))
 
     def use_context(self, name: str) -> None:
-        """A docker context by name; where it makes no sense, says why and stays."""
+        """Switches to a docker context; if it is invalid, shows the error and keeps the current session."""
         try:
             session = self.composer.context(name)
         except BackendError as error:
@@ -297,7 +298,7 @@ class DnetApp(App[object], inherit_bindings=False):
         self.main.show_message(f"context {name}")
 
     def use_theme(self, name: str) -> None:
-        """Another theme at once."""
+        """Switches the theme immediately."""
         choice = self.composer.theme(name)
         self.appearance = replace(self.appearance, choice=choice)
         self.ansi_color = choice.ansi
@@ -308,46 +309,49 @@ class DnetApp(App[object], inherit_bindings=False):
             widget.refresh()
         self.main.show_message(f"theme {name}")
 
-    # Lending the terminal
+    # Suspending for another program
 
     def pause(self) -> None:
-        """Nobody sees the screen: nothing is drawn."""
+        """Stops drawing while another program has the terminal."""
         if self._bridge is not None:
             self._bridge.pause()
 
     def resume(self) -> None:
-        """Somebody sees it again."""
+        """Resumes drawing."""
         self.main.input_guard.terminal_returned()
         if self._bridge is not None:
             self._bridge.resume()
 
     def enqueue_key(self, event: Key) -> None:
-        """Sends a key the way that those from the terminal go, behind all that have come."""
+        """Queues a key like one from the terminal, after all keys received so far."""
         if self._driver is not None:
             self._driver.send_message(event)
 
-    # Ends and errors
+    # Exit and errors
 
     def exit(self, result: object = None, return_code: int = 0, message: RenderableType | None = None) -> None:
-        """Ends the program; see ``App.exit``."""
+        """Exits the program; see ``App.exit``."""
         if self.exit_callback is not None:
             self.exit_callback(return_code)
         super().exit(result, return_code, message)
 
     async def on_unmount(self) -> None:
-        """Ends the connection; the cluster promises not to hang."""
+        """Closes the connection; ``aclose`` is guaranteed not to hang."""
         if self._bridge is not None:
             self._bridge.stop()
         await self.main.cancel_copies()
         await self.session.cluster.aclose()
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
-        """None of Textual's own: the palette lists our actions."""
+        """Omits Textual's built-in commands: the palette lists our actions."""
         return ()
 
     def _handle_exception(self, error: Exception) -> None:
-        """An error of ours in a handler: written to the log and said, and the work goes on. Under a test driver it
-        is raised; where it comes again and again, or before there is a screen, the program ends with it."""
+        """Logs and shows an unhandled error, and keeps running.
+
+        Under a test driver the error is raised. After too many errors, or before the screen is mounted, the program
+        exits.
+        """
         if isinstance(error, NoScreen) and not self.is_running:
             _log.debug("a timer fired while the screen was dismantled", exc_info=error)
             return
@@ -364,8 +368,7 @@ class DnetApp(App[object], inherit_bindings=False):
 
 
 def _finish_startup() -> None:
-    """The modules and the first screen stay for good: the collector need not look at them again. The first
-    shell is not to wait for its modules."""
+    """Preloads the shell's modules, then freezes the heap so that the garbage collector skips startup objects."""
     for module in ("tui.screens.shell", "backends.engine.exec"):
         import_module(module)
     gc.freeze()

@@ -1,4 +1,4 @@
-"""The composition root: makes sessions of concrete backends, and runs the app. Imported behind the first picture."""
+"""The composition root: builds sessions from concrete backends and runs the app. Imported after the first paint."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("dnet")
 
-#: Problems of the configuration that are said at the start.
+#: Maximum number of configuration problems shown at startup.
 _MAX_STARTUP_PROBLEMS = 3
 
 
 class Composition:
-    """Makes sessions as the options and the configuration want them; see ``tui.frame.session.Composer``."""
+    """Builds sessions from the options and the configuration; see ``tui.frame.session.Composer``."""
 
     def __init__(self, options: StartOptions, config: Settings) -> None:
         self._options = options
@@ -50,21 +50,21 @@ class Composition:
 
     @functools.cached_property
     def mappings(self) -> NodeMappings:
-        """Mappings of nodes in the configuration, and the file that they are saved in."""
+        """The configured node mappings and the file that stores them."""
         from tui.config_nodes import NodeMappings
 
         return NodeMappings(Path(folders.config_file()), self._config.mappings() if self._config.nodes else {})
 
     @functools.cached_property
     def history(self) -> CommandHistory:
-        """Lines run at ``:``; those of a demo are not kept."""
+        """The history of ``:`` commands; not saved in the demo."""
         from tui.actions.line.history import CommandHistory
 
         demo = self._options.demo or self._options.scene
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """The session to start with, and whether the demo should take its place if no engine answers."""
+        """Returns the initial session, and whether to fall back to the demo if no engine responds."""
         options = self._options
         if options.demo or options.scene:
             return self.demo(), False
@@ -90,18 +90,18 @@ class Composition:
         return self._config.alarms
 
     def context(self, name: str) -> Session:
-        """A session on a docker context; raises ``Unreachable`` where it makes no sense."""
+        """Returns a session for a docker context; raises ``Unreachable`` if the context is invalid."""
         return self._session(resolve(None, name, os.environ, self._home), None)
 
     def contexts(self) -> Sequence[ContextRow]:
-        """All docker contexts, with the one we are on marked."""
+        """Returns all docker contexts, with the current one marked."""
         return [
             ContextRow(entry.name, entry.url, entry.description, entry.name == self._current, entry.problem)
             for entry in list_contexts(os.environ, self._home)
         ]
 
     def demo(self, reason: str = "") -> Session:
-        """The simulated engine in a thread of its own, reached like any other."""
+        """Returns a session for the simulated engine, which runs in its own thread and is accessed like a real one."""
         from backends.engine.client import SdkEngine
         from tui.demo import DemoCluster, DemoTransport
 
@@ -119,7 +119,7 @@ class Composition:
         )
 
     def theme(self, name: str) -> ColorMode:
-        """Finds the look of a theme in this terminal."""
+        """Resolves a theme for this terminal."""
         return choose_theme(name, self._config, self._options)
 
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None) -> Session:
@@ -144,7 +144,7 @@ class Composition:
         )
 
     def _swarm(self, spec: EndpointSpec, prefetch: Prefetch | None) -> SwarmCluster:
-        """A real swarm: its other nodes are reached over SSH once something of theirs is shown."""
+        """Opens a real swarm. Other nodes are connected over SSH once their data is needed."""
         from backends.engine.client import SdkEngine
         from backends.swarm import open_swarm
 
@@ -176,14 +176,14 @@ def _failing_cluster(transport: Transport) -> Cluster:
 
 
 def _demo_routes(cluster: Cluster) -> RouteSource:
-    """Read when a form needs them: the simulated engine itself is built beside the first frame, not before it."""
+    """Called when a form needs the routes, so that building the simulated engine does not delay the first frame."""
     from backends.fake.demo_routes import DemoRoutes
 
     return DemoRoutes(cluster)
 
 
 def _first_interest(view: str) -> Interest:
-    """Interest before the screen has said what it needs."""
+    """Returns the data to fetch until the screen declares what it needs."""
     from backends.api import Interest
     from backends.model import Kind
 
@@ -211,7 +211,7 @@ def run(options: StartOptions, opening: Opening) -> int:
     from tui.start.takeover import Takeover
 
     keymap, clashes = keymap_of(config)
-    # Problems that close the guards come first.
+    # Problems that force read-only mode come first.
     warnings = [str(problem) for problem in sorted(problems, key=lambda one: not one.guard)] + clashes
     if not (options.demo or options.scene) and (
         docker_problem := docker_config.load(os.environ, Path(folders.home())).problem
@@ -245,6 +245,6 @@ def run(options: StartOptions, opening: Opening) -> int:
 
 
 def _startup_warnings(problems: Sequence[str]) -> Sequence[str]:
-    """Only as many as can be read at the start."""
+    """Truncates the problems to as many as can be read at startup."""
     rest = len(problems) - _MAX_STARTUP_PROBLEMS
     return [*problems[:_MAX_STARTUP_PROBLEMS], f"And {rest} more: the log has all."] if rest > 0 else problems

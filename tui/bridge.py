@@ -1,8 +1,8 @@
-"""From the cluster to the screen: changes are gathered to frames, and time passes for ages.
+"""Batches cluster changes into frames for the screen, and ticks the clock for age columns.
 
-Changes on a quiet screen are shown at once, many at most ten times a second (two over a slow link), and a flood that
-goes on and on at half of that, a torrent every two seconds: nobody reads faster, and keys come first.
-Nothing here knows a widget.
+A change on a quiet screen is shown immediately. Frequent changes are limited to ten frames a second (two over a slow
+link), a sustained flood to half that rate, and an event storm to one frame every two seconds, so that key presses keep
+priority. This module knows nothing about widgets.
 """
 
 from __future__ import annotations
@@ -19,30 +19,34 @@ from backends.model import Changes, Kind
 from tui.tables.spec import RenderContext
 
 _log = logging.getLogger(__name__)
-#: Seconds between two frames where nothing else is said.
+#: Default seconds between two frames.
 INTERVAL = 0.1
-#: Frames that a quiet screen may get one after the other: what comes together does not come at one moment.
+#: Frames that a quiet screen may get back to back, since related changes do not arrive at exactly the same time.
 BURST = 3
-#: Frames one after the other that hold several changes, or ``MANY`` events, each make a flood; from then on each frame
-#: has ``CALM`` intervals.
+#: ``FLOOD`` consecutive frames with several changes or ``FLOOD_EVENTS`` events each count as a flood; frames are then
+#: ``FLOOD_SLOWDOWN`` intervals apart.
 FLOOD, FLOOD_EVENTS, FLOOD_SLOWDOWN = 10, 10, 2
-#: From ``TORRENT`` events a second on, more of the same is shown every ``RARE`` seconds, and ages get the slowest tick.
+#: Above ``STORM_RATE`` events a second, further changes of the same kinds are shown every ``STORM_INTERVAL`` seconds,
+#: and ages use the slowest tick.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
-#: Seconds that a first change waits for others that come with it.
+#: Seconds to wait after a first change for related ones.
 DEBOUNCE = 0.01
-#: Seconds between two looks at the clock while ages change by the second, and at most.
+#: Seconds between clock ticks while ages change every second, and the maximum.
 TICK, SLOWEST_TICK = 1.0, 5.0
 
 
 class Frame(Struct, frozen=True):
-    """A new state to show. ``changes`` is what differs from the frame before; ``None`` may be anything."""
+    """A new state to show.
+
+    ``changes`` is the difference from the previous frame; ``None`` means that anything may have changed.
+    """
 
     ctx: RenderContext
     changes: Changes | None
 
 
 class Bridge:
-    """Gathers changes of one cluster and delivers frames in the loop's thread."""
+    """Batches the changes of one cluster and delivers frames on the event loop's thread."""
 
     def __init__(
         self,
@@ -53,8 +57,10 @@ class Bridge:
         get_context: Callable[[], RenderContext],
         interval: float = INTERVAL,
     ) -> None:
-        """``tick`` is told the time and answers whether anything on screen changed with it; ``moment`` makes the
-        cluster's state of now with all that rendering depends on."""
+        """``tick`` receives the time and returns whether the screen changed.
+
+        ``get_context`` builds the current render context.
+        """
         self._cluster = cluster
         self._deliver = deliver
         self._tick = tick
@@ -63,13 +69,13 @@ class Bridge:
         self._pending: list[Changes] = []
         self._full_refresh = False
         self._busy_frames = 0
-        """Frames in a row that held several changes."""
+        """Consecutive frames that held several changes."""
         self._rate = self._flushed = 0.0
-        """Events a second of late, and the time of the last frame."""
+        """Recent events per second, and the time of the last frame."""
         self._storm_kinds: frozenset[Kind] = frozenset()
-        """Kinds that have changed in this torrent. Another one is what somebody has just opened, or news."""
+        """Kinds that have changed in this storm. Any other kind is new or was just opened, and is not delayed."""
         self._next_allowed = 0.0
-        """Time of the next frame: there is an allowance of one an interval, of which ``BURST`` are kept."""
+        """Earliest time of the next frame: a token bucket of ``BURST`` frames, refilled by one per interval."""
         self._next: asyncio.TimerHandle | None = None
         self._due = 0.0
         self._tick_next: asyncio.TimerHandle | None = None
@@ -86,7 +92,7 @@ class Bridge:
         self.flush(whole=True)
 
     def stop(self) -> None:
-        """Ends it; again is harmless."""
+        """Stops delivering frames. Idempotent."""
         if self._unsubscribe is not None:
             self._unsubscribe()
             self._unsubscribe = None
@@ -96,16 +102,16 @@ class Bridge:
         self._next = self._tick_next = None
 
     def pause(self) -> None:
-        """Nobody looks (the terminal is lent): gathers only that something changed."""
+        """Stops delivering frames while another program has the terminal; only records that something changed."""
         self._paused = True
 
     def resume(self) -> None:
-        """Somebody looks again: one frame of everything."""
+        """Resumes with a full frame."""
         self._paused = False
         self.flush(whole=True)
 
     def flush(self, *, whole: bool = False) -> None:
-        """Delivers what is pending now; ``whole`` delivers all as unknown."""
+        """Delivers pending changes now; ``whole`` treats everything as changed."""
         if self._next is not None:
             self._next.cancel()
             self._next = None
@@ -114,7 +120,7 @@ class Bridge:
         self._rate += (events / elapsed - self._rate) * min(1.0, elapsed / STORM_INTERVAL)
         self._flushed = now
         busy = len(self._pending) > 1 or events >= FLOOD_EVENTS or self._rate > FLOOD_EVENTS / INTERVAL
-        # A single quiet frame does not end a flood, some do.
+        # One quiet frame does not end a flood; several do.
         self._busy_frames = min(2 * FLOOD, self._busy_frames + 1) if busy else self._busy_frames // 2
         changes = None if whole or self._full_refresh else merged(self._pending)
         self._pending.clear()
@@ -158,7 +164,7 @@ class Bridge:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
     def _reset_tick(self) -> None:
-        """A row that has just changed has an age of seconds: look at the clock each second again."""
+        """Returns to one tick per second, because a row that just changed has an age in seconds."""
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()
             self._tick_delay = TICK
@@ -172,7 +178,7 @@ class Bridge:
 
 
 def merged(parts: list[Changes]) -> Changes:
-    """Many changes as one."""
+    """Merges several changes into one."""
     if len(parts) == 1:
         return parts[0]
     return Changes(

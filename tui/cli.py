@@ -1,7 +1,7 @@
-"""The command line: options, help, the first characters on the screen; everything heavy is imported behind it.
+"""The command-line entry point: options, help and the first paint. Heavy imports are deferred.
 
-Only the standard library's lightest modules are imported at the top, since ``--help`` has to answer at once and
-the skeleton frame has to stand before Textual is read.
+Only the lightest standard library modules are imported at the top, because ``--help`` must respond instantly and the
+skeleton frame must appear before Textual is loaded.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ OPTIONS: tuple[Option, ...] = (
 
 THEMES = ("auto", "dark", "light", "ansi")
 
-#: Sub-commands, which need no terminal: (name, help). ``tui.headless`` reads what stands behind the name.
+#: Subcommands, which need no terminal: (name, help). ``tui.headless`` parses the arguments after the name.
 COMMANDS: tuple[tuple[str, str], ...] = (
     ("exec", "run a command in a container, a task or a service, on all its replicas with --all"),
     ("ps", "list the containers of all nodes that can be reached"),
@@ -73,7 +73,7 @@ NOTES = (
     "docker context, the default socket; the first of these that is set.\n"
     "Inside: ? lists all keys, : takes commands, ctrl+q quits.\n"
 )
-#: Options that mean something to sub-commands as well, before or behind their name.
+#: Options that subcommands also accept, before or after their name.
 SHARED = frozenset(
     {"--host", "--context", "--demo", "--scene", "--readonly", "--ascii", "--no-color", "--log-file", "--debug"}
     | {"--help", "--version"}
@@ -81,11 +81,11 @@ SHARED = frozenset(
 
 
 class UsageError(Exception):
-    """The command line cannot be meant; the text is one sentence for the person who typed it."""
+    """An invalid command line; the message is one sentence for the user."""
 
 
 class StartOptions:
-    """Options and words of the command line."""
+    """Parsed command-line options and subcommand arguments."""
 
     def __init__(self) -> None:
         self.host = ""
@@ -107,7 +107,7 @@ class StartOptions:
 
 
 def parse(arguments: list[str]) -> StartOptions:
-    """Reads options; raises ``UsageError`` with a sentence that says what would be right."""
+    """Parses the options. Raises ``UsageError`` with a message that suggests the correct usage."""
     options = StartOptions()
     commands = {name for name, _ in COMMANDS}
     rest = list(arguments)
@@ -122,13 +122,15 @@ def parse(arguments: list[str]) -> StartOptions:
 
 
 def parse_option(options: StartOptions, word: str, rest: list[str], allowed: frozenset[str] = frozenset()) -> str:
-    """Reads one option, whose value may be the first of ``rest``; returns its long name. Raises ``UsageError``,
-    also for one that is not in ``known`` where that is given."""
+    """Parses one option, taking its value from ``rest`` if needed, and returns its long name.
+
+    Raises ``UsageError``, including for an option that is not in a non-empty ``allowed``.
+    """
     long = {option: value for option, _, value, _ in OPTIONS}
     short = {letter: option for option, letter, _, _ in OPTIONS if letter}
     name, equals, argument = word.partition("=")
     if not word.startswith("--") and word[:2] in short:
-        # -H URL, -HURL and -H=URL, as docker takes them.
+        # -H URL, -HURL and -H=URL, as in docker.
         name, argument = short[word[:2]], word[2:].removeprefix("=")
         equals = argument
     if name not in long or (allowed and name not in allowed):
@@ -157,7 +159,7 @@ def parse_option(options: StartOptions, word: str, rest: list[str], allowed: fro
 
 
 def check(options: StartOptions) -> None:
-    """Raises ``UsageError`` for values, or combinations of options, that cannot be meant."""
+    """Raises ``UsageError`` for invalid values or conflicting options."""
     if options.help or options.version:
         return
     if options.view and options.view not in tabs.names():
@@ -171,7 +173,7 @@ def check(options: StartOptions) -> None:
 
 
 def option_rows(options: tuple[Option, ...], allowed: frozenset[str] = frozenset()) -> str:
-    """Options as ``--help`` lists them, one row or more each; of ``known`` ones only, where that is given."""
+    """Formats options for ``--help``, limited to ``allowed`` if that is not empty."""
     rows = []
     for option, letter, value, text in options:
         if not text or (allowed and option not in allowed):
@@ -182,7 +184,7 @@ def option_rows(options: tuple[Option, ...], allowed: frozenset[str] = frozenset
 
 
 def shared_rows() -> str:
-    """The options that sub-commands share with the program itself."""
+    """Formats the options that subcommands share with the main program."""
     return option_rows(OPTIONS, SHARED)
 
 
@@ -214,14 +216,14 @@ def _wrapped(text: str, indent: int, width: int) -> str:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Runs ``dnet-tui``; returns the exit code: 0, 1 for a crash or an engine that cannot be named, 2 for usage."""
-    # Libraries and programs that we start look where we do, also where a systemd unit has no HOME.
+    """Runs ``dnet-tui``. Returns the exit code: 0, 1 for a crash or an unresolvable engine, 2 for a usage error."""
+    # Libraries and child processes must use the same home directory, even in a systemd unit without HOME.
     os.environ["HOME"] = folders.home()
     _drop_relative_search_paths()
-    if not sys.warnoptions:  # neither -W nor PYTHONWARNINGS: warnings are for those who develop, not for users
+    if not sys.warnoptions:  # neither -W nor PYTHONWARNINGS: warnings are for developers, not users
         warnings.simplefilter("ignore")
     arguments = sys.argv[1:] if arguments is None else arguments
-    # The command that is meant where the line cannot be read, as in `-H check`, whose address is missing.
+    # The intended command if parsing fails, as in `-H check`, where the address is missing.
     intended = next((word for word in arguments if word in dict(COMMANDS)), "")
     if not sys.stdout:
         return report_failure(
@@ -236,7 +238,7 @@ def main(arguments: list[str] | None = None) -> int:
             from tui.headless import main as headless
 
             code = headless(options)
-            # Ended by a signal, or nobody reads.
+            # Killed by a signal, or the pipe was closed.
             interrupted = options.command == "check" and code > 3
             return (
                 report_failure(options.command, options.args, "dnet-tui: it was interrupted", code)
@@ -262,8 +264,10 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _drop_relative_search_paths() -> None:
-    """Keeps the programs that we start (sh, ssh, docker, credential helpers) from being looked up in the current
-    directory, which other users may be able to write to. An empty entry means that directory, too."""
+    """Prevents child programs (sh, ssh, docker, credential helpers) from being looked up in the current directory.
+
+    Other users may be able to write to it. An empty entry also means the current directory.
+    """
     for name in ("PATH", "LD_LIBRARY_PATH", "PYTHONPATH"):
         if absolute := [entry for entry in os.environ.pop(name, "").split(":") if entry.startswith("/")]:
             os.environ[name] = ":".join(absolute)
@@ -276,11 +280,11 @@ def _run(options: StartOptions) -> int:
     skeleton = Skeleton(options)
     skeleton.show()
     try:
-        # The heavy half. Cyclic garbage is not worth looking for while modules are being made.
+        # The heavy imports. Garbage collection is pointless while modules are loading.
         import gc
 
         gc.disable()
-        # Keys pass three threads, each of which waits for the interpreter, and for the end of any collection.
+        # Keys pass through three threads, each of which waits for the GIL and for any running collection.
         gc.set_threshold(5000)
         sys.setswitchinterval(0.002)
         from tui.start.first_requests import send_first_requests
@@ -307,22 +311,24 @@ def _run(options: StartOptions) -> int:
 
 
 def show(text: str) -> int:
-    """Writes a whole answer, such as a help text; returns the exit code."""
+    """Writes text to stdout, such as the help. Returns the exit code."""
     try:
         sys.stdout.write(text)
         sys.stdout.flush()
     except OSError as problem:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # else Python tries again at its exit
+        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # otherwise Python retries the flush at exit
         if isinstance(problem, BrokenPipeError):
-            return 141  # as of a program that SIGPIPE has ended
+            return 141  # as if killed by SIGPIPE
         sys.stderr.write(f"dnet-tui: the output cannot be written: {problem.strerror}\n")
         return 1
     return 0
 
 
 def report_failure(command: str, args: list[str], text: str, code: int) -> int:
-    """Says why a command has no answer; the exit code. What monitors runs ``check``: it reads the first line of stdout,
-    and takes 1 and 2 for answers."""
+    """Prints why a command failed and returns the exit code.
+
+    ``check`` is run by monitoring systems, which read the first line of stdout and treat 1 and 2 as results.
+    """
     if command == "check":
         try:
             from tui.headless.check import unknown
@@ -331,11 +337,11 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
         except Exception:  # there is no stdout, or it is full
             code = 3
     sys.stderr.write(f"{text}\n")
-    return 3 if command == "doctor" and code == 1 else code  # 1 is an answer there
+    return 3 if command == "doctor" and code == 1 else code  # for doctor, 1 means findings
 
 
 def report_crash(options: StartOptions, crash: Exception) -> int:
-    """Says in one sentence that the program ended on an error of its own, the story in the log; the exit code."""
+    """Prints a one-line crash message, writes the traceback to the log, and returns the exit code."""
     import traceback
 
     from backends.redaction import redacted_text
@@ -353,7 +359,7 @@ def report_crash(options: StartOptions, crash: Exception) -> int:
 
 
 def log_path() -> str:
-    """The log file where ``--log-file`` names none."""
+    """Returns the default log file path."""
     return os.path.join(folders.state(), "dnet-tui.log")
 
 

@@ -1,7 +1,7 @@
-"""The user's configuration: ``$XDG_CONFIG_HOME/dnet-tui/config.toml``, then ``DNET_TUI_*`` variables.
+"""The user's configuration: ``$XDG_CONFIG_HOME/dnet-tui/config.toml``, overridden by ``DNET_TUI_*`` variables.
 
-Nothing in it can keep dnet-tui from starting: what is wrong is left at its default and said. Only guards stay closed:
-where one (``readonly``, ``mark``) may be meant and is not understood, every change is refused.
+No error in it prevents startup: an invalid setting is reported and keeps its default. Guards (``readonly``, ``mark``)
+fail closed: if one may have been intended but is not understood, every change is refused.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ THEMES: tuple[Theme, ...] = ("auto", "dark", "light", "ansi")
 COLORS: tuple[Color, ...] = ("auto", "truecolor", "256", "16", "none")
 SWITCHES: tuple[Switch, ...] = ("auto", "yes", "no")
 MARKS: tuple[Mark, ...] = ("", "production", "staging")
-#: Settings that keep changes from being made: where they are written, and other words that people have for them.
+#: Settings that block changes: where each belongs in the file, and other names that users might try.
 GUARDS = {
     "readonly": (
         "readonly, above all tables or in [contexts.NAME]",
@@ -46,24 +46,24 @@ GUARDS = {
     ),
     "mark": ("mark, in [contexts.NAME]", {"production", "prod", "staging"}),
 }
-#: Causes of the commonest mistakes, by the TOML parser's words for them.
+#: Clearer messages for the most common errors, by the TOML parser's message.
 _CAUSES = {
     "Illegal character '\\n'": "A quote is not closed",
     "Invalid value": "Invalid value; texts stand in quotes, yes and no are true and false",
 }
-#: Categories of Unicode: spaces, quotes, dashes, characters without width.
+#: Unicode categories: spaces, quotes, dashes, zero-width characters.
 _LOOKALIKES = ("Zs", "Pi", "Pf", "Pd", "Cf")
-#: Path in the file: the names of the tables and of the setting.
+#: The path of a setting: its table names, then its own name.
 _SettingPath = tuple[str, ...]
-#: Frames a second: at most, and at least.
+#: Minimum and maximum frames per second.
 FPS = (1, 30)
-#: Names that docker gives contexts, and addresses of which half of :// is missing.
+#: Valid docker context names.
 _CONTEXT = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.+-]*")
-#: Words at the command line.
+#: Valid names for ``:`` aliases and commands.
 _WORD = re.compile(r"[a-z][a-z0-9-]*")
 _BROKEN_SCHEME = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
 _HOP = re.compile(r"(?:[^@\s]+@)?(?:\[[^\]\s]+\]|[^:@\s\[\]-][^:@\s\[\]]*)(?::(\d{1,5}))?")
-#: With ``slow_link``: changes shown in a second, and the bytes a second that 64 kbit/s leave beside SSH and TCP.
+#: With ``slow_link``: frames per second, and the bytes per second left of 64 kbit/s after SSH and TCP overhead.
 SLOW_FPS, SLOW_RATE = 2, 7000
 
 
@@ -78,27 +78,27 @@ class ContextSettings(Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSettings:
-    """Settings of a node: how it is reached over SSH."""
+    """SSH connection settings for a node."""
 
     host: str = ""
     user: str = ""
     port: int = 0
-    """0 is what SSH's own configuration says, else 22."""
+    """0 uses the SSH configuration's port, or 22."""
     jump: str = ""
-    """``[user@]host[:port]``, several with commas, as ``ssh -J`` takes them; ``none`` says directly."""
+    """Comma-separated ``[user@]host[:port]``, as for ``ssh -J``; ``none`` connects directly."""
     key: str = ""
-    """Path of the private key, ``~`` allowed; no other is tried then."""
+    """Path of the private key, ``~`` allowed. If set, no other key is tried."""
     socket: str = ""
-    """Path of the engine's socket there; empty is the usual one."""
+    """Path of the engine's socket on the node; empty means the default."""
     sudo: bool | None = None
-    """Whether ``sudo -n docker`` may be tried there; left out, ``ssh_sudo`` decides."""
+    """Whether ``sudo -n docker`` may be tried on the node; defaults to ``ssh_sudo``."""
 
 
 class AlarmSettings(Struct, frozen=True, kw_only=True):
     """Settings of alarms."""
 
     command: tuple[str, ...] = ()
-    """Program that is told of alarms, and its arguments."""
+    """The program to notify of alarms, and its arguments."""
     rules: tuple[Rule, ...] = RULES
 
 
@@ -112,33 +112,33 @@ class Settings:
     mouse: bool = True
     readonly: bool = False
     slow_link: bool = False
-    """``SLOW_FPS`` and ``SLOW_RATE`` hold. How fast the link to the terminal is cannot be seen from here."""
+    """Applies ``SLOW_FPS`` and ``SLOW_RATE``. The speed of the terminal's link cannot be detected."""
     fps: int = 10
     keymap: str = "k9s"
     """Name of a preset."""
     keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Keys as written, by action id or family."""
     ssh: bool = True
-    """Whether the engines of other nodes are reached over SSH; without it they are left alone."""
+    """Whether to connect to the other nodes' engines over SSH."""
     ssh_sudo: bool = False
     """Whether ``sudo -n docker`` may be tried on nodes whose user may not open the engine's socket."""
     tools_image: str = ""
-    """Image whose programs a shell with tools has; empty for those of the node."""
+    """The image that provides the tools for a debug shell; empty uses the node's own programs."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
     nodes: Mapping[str, NodeSettings] = field(default_factory=dict)
-    """Settings by host name or ID of the node."""
+    """Settings by node hostname or ID."""
     aliases: Mapping[str, str] = field(default_factory=dict)
-    """Words at ``:``, each with the line that it stands for."""
+    """Aliases for ``:``, each with the command line that it expands to."""
     columns: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The user's own columns, by list."""
+    """Custom columns, by list."""
     commands: Mapping[str, CustomCommand] = field(default_factory=dict)
-    """The user's own commands by name."""
+    """Custom commands, by name."""
     alarms: AlarmSettings = field(default_factory=AlarmSettings)
     misread: str = ""
-    """Why every change is refused, as a sentence: a guard may be meant that is not understood."""
+    """Why every change is refused: a setting that may be a guard was not understood."""
 
     def mappings(self) -> dict[str, NodeMapping]:
-        """Returns the mappings of nodes by host name, ID or pattern."""
+        """Returns the node mappings by hostname, ID or pattern."""
         from backends.ssh.target import NodeMapping
 
         return {
@@ -155,16 +155,19 @@ class Settings:
         }
 
     def effective_readonly(self, requested: bool) -> bool | str:
-        """Tells whether every change is refused, as was ``asked`` for otherwise or here, or the sentence of
-        ``misread``."""
+        """Returns whether every change is refused, by ``requested`` or the configuration, or the ``misread``
+        message.
+        """
         return self.misread or requested or self.readonly
 
     def marks(self, spec: EndpointSpec) -> ContextSettings:
-        """Finds the settings of an engine by the name of its context and by its address. ``default`` marks those that
-        are reached without a context and have no entry of their own."""
+        """Finds an engine's settings by its context name and its address.
+
+        ``default`` applies to engines that are used without a context and have no entry of their own.
+        """
         names = [name for name in self.contexts if name.casefold() == spec.context.casefold()]
         names = [spec.context] if spec.context in names else names
-        # Another login there is the same engine.
+        # A different login at the same address is the same engine.
         addresses = [name for name in self.contexts if is_address(name) and spec.is_at(name)]
         addresses = [name for name in addresses if name.rstrip("/") == spec.url] or addresses
         if addresses and spec.context == "default":
@@ -178,22 +181,25 @@ class Settings:
 
 
 class SettingsProblem(Struct, frozen=True):
-    """Mistake in the settings; the default was used there."""
+    """An error in the settings; the default was used instead."""
 
     where: str
     """``~/.config/dnet-tui/config.toml, line 3: contexts.prod-eu.mark``, or the variable's name."""
     text: str
-    """Sentence with what would be right."""
+    """The message, including how to fix it."""
     guard: bool = False
-    """Whether a guard may be meant: it is closed then."""
+    """Whether a guard may have been intended, in which case changes are refused."""
 
     def __str__(self) -> str:
         return f"{self.where}: {self.text}"
 
 
 def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
-    """The user's configuration. A marked context that is not here is one of another machine, unless its name is that
-    of one here with letters exchanged or other signs between them, or nearly ``default``: then it is misspelled."""
+    """Loads the user's configuration.
+
+    A marked context that does not exist is assumed to belong to another machine. It counts as a typo if its name
+    differs from a local context only by swapped letters or punctuation, or is close to ``default``.
+    """
     from backends.contexts import list_contexts
 
     config, problems = load(Path(folders.config_file()), os.environ)
@@ -213,7 +219,7 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
 
 
 def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[SettingsProblem, ...]]:
-    """The configuration of a file, variables laid over it. A file that is not there is an empty one."""
+    """Loads a configuration file and applies the environment overrides. A missing file counts as empty."""
     problems: list[SettingsProblem] = []
     text, table = "", dict[str, Any]()
     try:
@@ -254,13 +260,15 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
 
 
 def read_text(path: Path) -> str:
-    """The text of a configuration file, with whatever line ends; without the byte-order mark that some editors write
-    in front of it. Raises ``OSError`` and ``UnicodeDecodeError``."""
+    """Reads a configuration file with any line endings, dropping a byte-order mark.
+
+    Raises ``OSError`` and ``UnicodeDecodeError``.
+    """
     return path.read_text(encoding="utf-8-sig")
 
 
 def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
-    """All keys, and what is wrong with the user's own, a sentence each."""
+    """Returns the keymap and a message for each problem with the user's key bindings."""
     from tui.actions.custom_commands import custom_actions
     from tui.actions.keys.keymap import Keymap
     from tui.actions.registry import actions_for
@@ -273,13 +281,14 @@ def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
 
 
 def is_address(name: str) -> bool:
-    """Tells whether an entry of ``contexts`` is an engine's address: names of docker contexts have no such
-    characters."""
+    """Checks whether a ``contexts`` entry is an engine address; docker context names cannot contain these
+    characters.
+    """
     return ":" in name or "/" in name
 
 
 def _lookalike_note(row: str) -> str:
-    """A space or quote in a line that only looks like the one of TOML: word processors and web pages have them."""
+    """Returns a note about a Unicode space or quote that only looks like the ASCII one, as pasted from web pages."""
     odd = next((char for char in row if not char.isascii() and unicodedata.category(char) in _LOOKALIKES), "")
     return f" (there is a {unicodedata.name(odd, 'strange character').lower()} in it)" if odd else ""
 
@@ -289,7 +298,7 @@ def _format_position(path: Path, line: int) -> str:
 
 
 def _line_of(text: str, at: _SettingPath) -> int:
-    """The line in which a value begins to be there; 0 where that cannot be told. The TOML parser does not say it."""
+    """Returns the line on which a setting starts, or 0 if unknown; the TOML parser does not report it."""
     lines, start = text.split("\n"), 0
     for number, row in enumerate(lines, 1):
         start = number if at[-1] in row else start
@@ -306,8 +315,7 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """The guard that is meant by a setting which does not exist, also by one in a table below it; empty where it is
-    harmless."""
+    """Returns the guard that an unknown setting, or one nested in it, may have been meant as; empty if none."""
     word = _letters(name)
     if "readonly" in word or (isinstance(value, str) and "readonly" in _letters(value)):
         return "readonly"
@@ -326,13 +334,15 @@ def _letters(name: str) -> str:
 
 
 def _misplaced(name: str, value: Any) -> bool:
-    """Tells whether a guard stands where keys are bound: TOML counts what is written below a table to it. ``mark`` is
-    an action as well."""
+    """Checks whether a guard is under ``[keys]``, as TOML assigns everything below a heading to that table.
+
+    ``mark`` is also the name of an action.
+    """
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
 
 def _is_typo(word: str, correct: str) -> bool:
-    """Tells whether one letter is missing, too many, another or in another place. The first one people get right."""
+    """Checks for one missing, extra, wrong or misplaced letter. The first letter must match."""
 
     def without_one(text: str) -> set[str]:
         return {text, *(text[:at] + text[at + 1 :] for at in range(len(text)))}
@@ -341,7 +351,7 @@ def _is_typo(word: str, correct: str) -> bool:
 
 
 def _same_name(word: str, correct: str) -> bool:
-    """Tells whether a context's name is another's, misspelled: ``prod-eu`` and ``prod-us`` are two."""
+    """Checks whether one context name is a misspelling of another; ``prod-eu`` and ``prod-us`` are distinct."""
     return _is_typo(word, correct) and (correct == "default" or sorted(word) == sorted(correct))
 
 
@@ -352,7 +362,7 @@ class _Fault(Struct, frozen=True):
 
 
 class _SettingsReader:
-    """Turns a TOML table into a configuration, noting what does not fit."""
+    """Converts a TOML table to settings, recording each invalid entry."""
 
     def __init__(self) -> None:
         self.faults: list[_Fault] = []
@@ -452,7 +462,7 @@ class _SettingsReader:
 
     def _rule(self, value: Any, at: _SettingPath) -> dict[str, Any]:
         readers: dict[str, Callable[[Any, _SettingPath], Any]] = {"tell": self._channels, "off": self._muted_names}
-        if any(rule.id == at[-1] and rule.check for rule in RULES):  # else it happens in a moment
+        if any(rule.id == at[-1] and rule.check for rule in RULES):  # other rules fire on a single event
             readers["for"] = self._duration
         read = self._read(_table(value, f"[alarms.{at[-1]}]"), at, readers)
         return {"wait" if name == "for" else name: setting for name, setting in read.items()}
@@ -532,7 +542,7 @@ class _SettingsReader:
         return values
 
     def _unknown(self, at: _SettingPath, value: Any, known: Mapping[str, object]) -> None:
-        # A node's user or host may be called prod. The one switch of a context is a guard, however it is written.
+        # A node's user or host may be named prod. A context's only boolean is a guard, however it is spelled.
         guard = _guard(at[-1], "" if at[0] == "nodes" and isinstance(value, str) else value)
         guard = guard or ("readonly" if at[0] == "contexts" and isinstance(value, bool) else "")
         if len(at) > 2 and isinstance(value, dict):
@@ -623,7 +633,7 @@ class _SettingsReader:
 
     @staticmethod
     def _word(value: Any, _at: _SettingPath) -> str:
-        # A word that begins with a dash would be read as an option by ssh.
+        # ssh would read a value that starts with a dash as an option.
         if not isinstance(value, str) or not value or value[0] == "-" or any(not 32 < ord(c) != 127 for c in value):
             raise ValueError(f"It takes one word, not {_format_value(value)}.")
         return value
@@ -640,8 +650,9 @@ class _SettingsReader:
 
 
 def _with_environment(config: Settings, environ: Mapping[str, str], problems: list[SettingsProblem]) -> Settings:
-    """``DNET_TUI_THEME``, ``_COLOR``, ``_ASCII``, ``_KEYMAP``, ``_READONLY``, ``_SLOW_LINK``, ``_MOUSE``, ``_SSH``,
-    ``_FPS``."""
+    """Applies ``DNET_TUI_THEME``, ``_COLOR``, ``_ASCII``, ``_KEYMAP``, ``_READONLY``, ``_SLOW_LINK``, ``_MOUSE``,
+    ``_SSH`` and ``_FPS``.
+    """
     table: dict[str, Any] = {}
     for name in ("theme", "color", "keymap"):
         if given := environ.get(f"DNET_TUI_{name.upper()}"):
@@ -679,7 +690,7 @@ def _table(value: Any, heading: str) -> Mapping[str, Any]:
 
 
 def _flat(table: Mapping[str, Any], at: _SettingPath) -> list[tuple[_SettingPath, Any]]:
-    """TOML reads ``open.service = "x"`` as a table in a table; both ways of writing name the same action."""
+    """Flattens nested tables: TOML reads ``open.service = "x"`` as one, but both notations name the same action."""
     rows: list[tuple[_SettingPath, Any]] = []
     for name, value in table.items():
         rows += _flat(value, (*at, name)) if isinstance(value, dict) else [((*at, name), value)]

@@ -1,4 +1,4 @@
-"""What is written into the configuration file, its comments kept: mappings of nodes, and alarms that never ring."""
+"""Writes node mappings and muted alarms to the configuration file, preserving its comments."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ if TYPE_CHECKING:
 
 
 class ConfigWriteError(Exception):
-    """The file cannot be read or written; the message is a sentence."""
+    """The configuration file cannot be read or written; the message is meant for the user."""
 
 
 class NodeMappings:
-    """Mappings of nodes in the configuration, as long as the program runs."""
+    """The configured node mappings, kept up to date while the program runs."""
 
     def __init__(self, path: Path, mappings: Mapping[str, NodeMapping]) -> None:
         self.path = path
         self._mappings = dict(mappings)
 
     def all(self) -> dict[str, NodeMapping]:
-        """By host name, ID or pattern."""
+        """Returns the mappings by hostname, ID or pattern."""
         return dict(self._mappings)
 
     def save(self, name: str, mapping: NodeMapping, values: Mapping[str, str | int | bool]) -> dict[str, NodeMapping]:
-        """Writes one entry; without ``values`` it is removed. Returns all mappings. Raises ``ConfigRefused``."""
+        """Writes one entry, or removes it if ``values`` is empty. Returns all mappings. Raises ``ConfigWriteError``."""
         save_node(self.path, name, values)
         if values:
             self._mappings[name] = mapping
@@ -38,7 +38,7 @@ class NodeMappings:
 
 
 def save_node(path: Path, name: str, values: Mapping[str, str | int | bool]) -> None:
-    """Writes ``[nodes."NAME"]`` into the file. Raises ``ConfigRefused``."""
+    """Writes ``[nodes."NAME"]`` to the file. Raises ``ConfigWriteError``."""
 
     def edit(nodes: Any) -> None:
         import tomlkit
@@ -60,7 +60,10 @@ def save_node(path: Path, name: str, values: Mapping[str, str | int | bool]) -> 
 
 
 def mute_alarm(path: Path, rule: str, name: str) -> None:
-    """Adds a name to those for which an alarm never rings, in ``[alarms.RULE]``. Raises ``ConfigRefused``."""
+    """Adds a name to the ``off`` list in ``[alarms.RULE]``, so that the alarm never fires for it.
+
+    Raises ``ConfigWriteError``.
+    """
 
     def edit(alarms: Any) -> None:
         import tomlkit
@@ -73,8 +76,10 @@ def mute_alarm(path: Path, rule: str, name: str) -> None:
 
 
 def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
-    """Changes one table of the file; all else in it stays as it is, comments, order, line ends and byte-order mark too.
-    The file is replaced whole, so that it is never half written. Raises ``ConfigRefused``."""
+    """Edits one table of the file, preserving everything else: comments, order, line endings and byte-order mark.
+
+    The file is replaced atomically. Raises ``ConfigWriteError``.
+    """
     import tomlkit
     from tomlkit.exceptions import TOMLKitError
 
@@ -100,7 +105,7 @@ def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
 
 
 def _replace(real: Path, text: str, display_path: Path) -> None:
-    """Writes beside the file and puts it in its place, with its mode; a new one is for its owner only."""
+    """Replaces the file atomically, keeping its mode; a new file is readable only by its owner."""
     try:
         real.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         mode = real.stat().st_mode & 0o7777 if real.exists() else 0o600

@@ -1,4 +1,4 @@
-"""The demo: a made-up swarm whose engines are simulated in a thread of this process."""
+"""The demo: a simulated swarm whose engines run in a thread of this process."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class DemoTransport:
-    """A transport to the simulated engine, which lives in a thread of this process."""
+    """A transport to the simulated engine, which runs in a thread of this process."""
 
     endpoint = "the built-in demo"
     shared = None
@@ -30,19 +30,19 @@ class DemoTransport:
         self._server: ThreadedFakeServer | None = None
 
     async def open(self) -> str:
-        """Builds the made-up swarm the first time; answers the path of its socket."""
+        """Builds the simulated swarm on first use and returns its socket path."""
         if self._server is None:
             self._server = await asyncio.to_thread(self._start)
         return self._server.socket_path
 
     async def engine_of(self, node: str) -> str:
-        """The path of the socket of another node's engine."""
+        """Returns the socket path of another node's engine."""
         if self._server is None:
             raise Unreachable("The demo has ended.")
         return await asyncio.to_thread(self._server.engine_of, node)
 
     def program(self, node_id: str, command: str) -> ExecSession:
-        """One of our own programs on a node, simulated."""
+        """Simulates one of dnet-tui's helper programs on a node."""
         from backends.fake.inside import FakeInside
         from backends.fake.watcher import FakeWatcher
         from backends.watcher.program import command as reads_load
@@ -57,7 +57,7 @@ class DemoTransport:
         return ThreadedFakeServer(self._scene).start()
 
     async def close(self) -> None:
-        """Nothing of it stays."""
+        """Stops the simulated swarm."""
         if self._server is not None:
             server, self._server = self._server, None
             await asyncio.to_thread(server.stop)
@@ -73,15 +73,15 @@ class DemoNode:
         self.endpoint = "simulated"
 
     async def open(self) -> str:
-        """Starts the engine the first time."""
+        """Starts the engine on first use."""
         return await self._demo.engine_of(self._node)
 
     async def close(self) -> None:
-        """It ends with the demo."""
+        """Does nothing; the engine stops with the demo."""
 
 
 class DemoCluster(EngineCluster):
-    """The made-up swarm. The engines of its other nodes are connected when something of theirs is first shown."""
+    """The simulated swarm. Other nodes' engines are connected when their data is first needed."""
 
     def __init__(self, demo: DemoTransport, engine_for: Callable[..., Engine], **options: Any) -> None:
         super().__init__(engine_for(demo), **options)
@@ -101,7 +101,7 @@ class DemoCluster(EngineCluster):
                 self.add(node.id, self._engine_for(DemoNode(self._demo, node.hostname)))
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        """Starts a command. Simulated containers have all tools, and nodes are none."""
+        """Starts a command. The tools option is dropped, since simulated containers already have all tools."""
         return await super().exec(key, replace(request, tools=None))
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
@@ -111,7 +111,7 @@ class DemoCluster(EngineCluster):
         return self._demo.program(node_id, command)
 
     def history(self, name: str) -> Sequence[Load]:
-        """Returns the load of the last minutes; before the first reading it was much the same."""
+        """Returns the load of the last minutes, padded with similar values before the first sample."""
         from random import Random
 
         from msgspec.structs import replace

@@ -1,4 +1,4 @@
-"""Places as values: the history walks them, the screen shows one, a start option names one."""
+"""Navigation locations, as used by the history, the screen and ``--view``."""
 
 from __future__ import annotations
 
@@ -9,29 +9,29 @@ from backends.model import Key
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """View, the objects drilled through, and how it is shown.
+    """A view, the objects drilled into, and its display state.
 
     ``view`` is the id of a registered view (``services``, ``overview``, ``logs``, ``yaml``, …). ``scope`` is the
-    path of objects drilled through, outermost first: ``Place("tasks", (service key,))`` shows the tasks of one
-    service. ``cursor`` is the object under the cursor, so that coming back finds it again.
+    drill-down path, outermost first: ``Location("tasks", (service key,))`` shows the tasks of one service. ``cursor``
+    is the selected object, restored when navigating back.
     """
 
     view: str
     scope: tuple[Key, ...] = ()
     filter: str = ""
     sort: str = ""
-    """Id of a column; empty is the view's own order."""
+    """A column id; empty means the view's default order."""
     reverse: bool = False
     faults: bool = False
-    """Only what is wrong."""
+    """Whether to show only rows with problems."""
     cursor: Key | None = None
     argument: str = ""
-    """Argument of a page beside its scope, e.g. the driver in ``drivers``."""
+    """A page's argument in addition to its scope, e.g. the driver in ``drivers``."""
     also: tuple[Key, ...] = ()
-    """Further objects that a page is about, beside the last one of its scope."""
+    """Additional objects that a page covers, besides the last one in its scope."""
     replicas: frozenset[str] = frozenset()
     """Replicas whose lines a log shows; empty for all."""
     only_hits: bool = False
-    """Whether a log shows only the lines that its search finds."""
+    """Whether a log shows only the lines that match its search."""
     since: tuple[str, float | None, int | None] | None = None
-    """How far back a log goes, if somebody chose it: in words, in seconds, in lines."""
+    """The log range chosen by the user, if any: (label, seconds, lines)."""

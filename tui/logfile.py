@@ -1,4 +1,4 @@
-"""The log: a file in the state folder, or where ``--log-file`` says. A full one is put aside."""
+"""The rotating log file, in the state directory or at ``--log-file``."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from tui.cli import log_path
 if TYPE_CHECKING:
     from tui.cli import StartOptions
 
-#: Bytes after which a new file is begun, and how many old ones stay beside it: ``dnet-tui.log.1`` is the youngest.
+#: Size in bytes at which the log is rotated, and the number of old files kept; ``dnet-tui.log.1`` is the newest.
 MAX_BYTES, BACKUP_COUNT = 10_000_000, 9
 
 
 class LogFile(RotatingFileHandler):
-    """A log that several processes may write."""
+    """A log file that several processes can write to."""
 
     def __init__(self, path: str) -> None:
-        """Raises ``OSError`` where it cannot be written."""
+        """Raises ``OSError`` if the file is not writable."""
         os.makedirs(os.path.dirname(path) or ".", mode=0o700, exist_ok=True)
         super().__init__(path, maxBytes=MAX_BYTES, backupCount=BACKUP_COUNT, encoding="utf-8")
         self.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s %(message)s"))
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Writes a line, into the new file where another process has put this one aside."""
+        """Writes a record, reopening the file if another process has rotated it."""
         if self.stream is not None and not _is_at(self.baseFilename, self.stream.fileno()):
             self.stream.close()
-            self.stream = None  # opened anew by the base class
+            self.stream = None  # reopened by the base class
         super().emit(record)
 
     def format(self, record: logging.LogRecord) -> str:
@@ -39,7 +39,7 @@ class LogFile(RotatingFileHandler):
         return redacted_text(super().format(record))
 
     def handleError(self, record: logging.LogRecord) -> None:
-        """Nothing: a full disk must not write over the screen."""
+        """Ignores errors, so that a full disk does not print over the screen."""
 
 
 def _is_at(path: str, descriptor: int) -> bool:
@@ -50,18 +50,18 @@ def _is_at(path: str, descriptor: int) -> bool:
 
 
 def start_logging(options: StartOptions) -> str:
-    """Begins to log. Why that cannot be done, as a sentence, or nothing."""
+    """Starts logging. Returns an error message on failure, otherwise an empty string."""
     path = options.log_file or log_path()
     root = logging.getLogger()
     try:
         root.addHandler(LogFile(path))
     except OSError as error:
-        # Without any, Python writes warnings to stderr.
+        # Without a handler, Python writes warnings to stderr.
         root.addHandler(logging.NullHandler())
         return f"Nothing is logged. {folders.write_error_message(path, error)}"
     root.setLevel(logging.DEBUG if options.debug else logging.WARNING)
     if options.debug:
-        # Textual and the SDK's HTTP library tell of every event: that is not what we look for.
+        # These libraries log every event at debug level, which is noise here.
         for name in ("asyncio", "urllib3", "docker", "markdown_it"):
             logging.getLogger(name).setLevel(logging.INFO)
     return ""

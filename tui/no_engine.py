@@ -1,4 +1,4 @@
-"""The transport that leads to no engine, but to the reason why there is none."""
+"""A transport that reports why there is no engine."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from backends.errors import BackendError
 
 
 class FailingTransport:
-    """A transport to nowhere: what was named makes no sense, and that is shown where an engine would be."""
+    """A transport for an invalid endpoint; its error is shown in place of an engine."""
 
     shared = None
 
@@ -16,12 +16,12 @@ class FailingTransport:
 
     @property
     def endpoint(self) -> str:
-        """Endpoint that was asked for."""
+        """The requested endpoint."""
         return self._endpoint
 
     async def open(self) -> str:
-        """Raises the reason."""
+        """Raises the stored error."""
         raise self._error
 
     async def close(self) -> None:
-        """Nothing was opened."""
+        """Does nothing."""

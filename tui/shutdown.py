@@ -1,4 +1,4 @@
-"""The program ends when it was told to, whatever hangs: a thread in a system call, a connection that does not close."""
+"""Guarantees that the program exits on request, even if a thread or a connection hangs."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ if TYPE_CHECKING:
     from tui.start.skeleton import Skeleton
 
 _log = logging.getLogger(__name__)
-#: Seconds that connections, threads and widgets have to end by themselves.
+#: Seconds that connections, threads and widgets get to shut down cleanly.
 SHUTDOWN_TIMEOUT = 2.0
-#: Seconds for giving the terminal back; it may be stopped (ctrl+s), and then nothing can be written to it.
+#: Seconds allowed for restoring the terminal, which blocks writes if it is stopped (ctrl+s).
 _RESTORE_TIMEOUT = 0.5
 
 
 class ExitDeadline:
-    """Begins when somebody wants to leave; unless it is ``over`` within ``limit`` seconds, the process is ended.
+    """Kills the process unless ``cancel`` is called within ``limit`` seconds of ``start``.
 
-    Both halves of an ending by itself can hang for ever: a connection or a widget that waits for something, and after
-    them ``asyncio.run``, which joins the threads of ``asyncio.to_thread``, one that waits for a touch of a security
-    key or for a dead network file system included.
+    Both phases of a clean exit can hang forever: first a connection or widget that is waiting, then ``asyncio.run``,
+    which joins the ``asyncio.to_thread`` threads, including one blocked on a security key touch or a dead network file
+    system.
     """
 
     def __init__(
@@ -37,7 +37,7 @@ class ExitDeadline:
         limit: float = SHUTDOWN_TIMEOUT,
         exit_process: Callable[[int], object] = os._exit,
     ) -> None:
-        """``give_back`` sets the terminal as it was found, from any thread; ``leave`` ends the process."""
+        """``restore_terminal`` must be callable from any thread; ``exit_process`` ends the process."""
         self._restore_terminal = restore_terminal
         self._limit = limit
         self._exit_process = exit_process
@@ -45,13 +45,13 @@ class ExitDeadline:
         self._started = False
 
     def start(self, code: int) -> None:
-        """From now on the time runs; ``code`` is the exit code if it runs out. A second call changes nothing."""
+        """Starts the countdown; ``code`` is the exit code if it expires. Later calls have no effect."""
         if not self._started:
             self._started = True
             threading.Thread(target=self._watch, args=(code,), name="ending", daemon=True).start()
 
     def cancel(self) -> None:
-        """Everything has ended by itself."""
+        """Cancels the countdown after a clean shutdown."""
         self._cancelled.set()
 
     def _watch(self, code: int) -> None:
@@ -63,14 +63,14 @@ class ExitDeadline:
         self._exit_process(code)
 
     def _restore_and_log(self) -> None:
-        """On a thread of its own: neither the terminal nor the log may take anything any more."""
+        """Runs on its own thread, because writing to the terminal or the log may block."""
         threads = ", ".join(thread.name for thread in threading.enumerate())
         self._restore_terminal()
         _log.warning("not ended %g s after it was told to; threads: %s", self._limit, threads)
 
 
 def install_exit_deadline(app: DnetApp, skeleton: Skeleton, options: StartOptions) -> ExitDeadline:
-    """An ending for an app that is about to run, to be told when that is over; a crash is told in any case."""
+    """Attaches an exit deadline to an app that is about to run. A crash is reported even if the deadline expires."""
 
     def restore_terminal() -> None:
         if getattr(app._driver, "left", False):

@@ -1,1 +1,1 @@
-"""Packets of containers: caught on their nodes, told in words, saved here."""
+"""Packet capture for containers: captured on their nodes, decoded and saved locally."""

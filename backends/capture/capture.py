@@ -29,28 +29,28 @@ from backends.model.load import ID_LENGTH
 from backends.state.relations import relations
 from backends.traffic.owners import Owner, Owners
 
-#: MiB of a file where nothing else is said.
+#: Default file size limit in MiB.
 DEFAULT_FILE_MIB = 50
-#: Seconds between two looks at what came, after which names are looked up anew, and before a lost node is tried again.
+#: Seconds between polls, between name refreshes, and before reconnecting to a node.
 _POLL_INTERVAL, _NAME_REFRESH_INTERVAL, _RETRY_DELAY = 0.1, 5.0, 3.0
-#: Seconds that a node goes on without being asked to, and between two such requests.
+#: Seconds that a node keeps capturing without a keepalive, and between keepalives.
 _LEASE, _KEEPALIVE_INTERVAL = 20.0, 6.0
-#: Seconds that packets of other nodes wait for one that tells nothing.
+#: Seconds that packets from other nodes wait for a node that has stopped reporting.
 _STALL_TIMEOUT = 5.0
-#: Seconds by which a node's clock may differ before its times are set right.
+#: Clock offset in seconds above which a node's timestamps are corrected.
 _MAX_CLOCK_OFFSET = 0.1
 _numbers = itertools.count()
 _read_part = msgspec.json.Decoder(Part).decode
 
 
 def interest(snapshot: Snapshot) -> Interest:
-    """What has to be known to find containers, and to name addresses."""
+    """Returns the data needed to find containers and to name addresses."""
     networks = frozenset(network.id for network in snapshot.networks.values() if network.is_swarm)
     return Interest(frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK, Kind.NODE}), networks=networks)
 
 
 def running(snapshot: Snapshot, keys: Iterable[Key]) -> dict[str, str]:
-    """Returns the node of each running container of services, tasks, containers and networks, by its ID."""
+    """Maps the ID of each running container of the given services, tasks, containers and networks to its node."""
     index, nodes = relations(snapshot), dict[str, str]()
     for key in keys:
         tasks: Iterable[Task]
@@ -75,8 +75,11 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 class Capture:
-    """Catches what the running containers of ``keys`` send and receive, replaced ones too: of several keys only what
-    passes between them, of a network only what passes there. ``changed`` is called ten times a second."""
+    """Captures the traffic of the running containers of ``keys``, including their replacements.
+
+    With several keys, only traffic between them is captured; with a network, only traffic on it. ``changed`` is called
+    ten times a second.
+    """
 
     def __init__(
         self,
@@ -94,17 +97,17 @@ class Capture:
         self.nodes: dict[str, str] = {}
         """Node of each container, by ID."""
         self.problems: dict[str, str] = {}
-        """Why nothing is caught, by ID of a node or container."""
+        """Why nothing is captured, by node or container ID."""
         self.file: PcapFile | None = None
         self.since = time.time()
         self.ended = ""
-        """Why it ended by itself, as a sentence."""
+        """Message that explains why the capture stopped by itself."""
         self._clock_offsets: dict[str, float] = {}
-        """Seconds by which the clocks of nodes differ from ours, at least."""
+        """Lower bound, in seconds, of each node's clock offset from ours."""
         self._names: dict[tuple[str, str], tuple[str, frozenset[str]]] = {}
         self._owners = Owners(cluster.snapshot, tasks=True)
         self._reported: dict[str, tuple[float, set[str]]] = {}
-        """Time until which each node has told what it caught, and its containers."""
+        """Time up to which each node has reported its packets, and its containers."""
         self._refreshed_at = 0.0
 
     async def run(self) -> None:
@@ -122,7 +125,7 @@ class Capture:
                 self._changed()
                 for task in listening:
                     if task.done():
-                        task.result()  # raises what went wrong there
+                        task.result()  # re-raises the task's exception
                 await asyncio.sleep(_POLL_INTERVAL if done else 0)
         finally:
             for task in listening:
@@ -131,7 +134,7 @@ class Capture:
             self.write_to(self.file)
 
     def write_to(self, file: PcapFile | None) -> None:
-        """Ends the file, and writes to another one from now on."""
+        """Closes the current file and writes to ``file`` from now on."""
         old, self.file = self.file, file
         if old is not None:
             with contextlib.suppress(BackendError, BrokenPipeError):
@@ -154,7 +157,7 @@ class Capture:
     # Names
 
     def _refresh(self) -> list[tuple[str, list[str]]]:
-        """Looks names up anew; returns the containers that are new, by their nodes."""
+        """Refreshes names and returns the new containers, grouped by node."""
         snapshot, self._refreshed_at = self._cluster.snapshot, time.monotonic()
         self._owners, self._names = Owners(snapshot, tasks=True), {}
         new = defaultdict[str, list[str]](list)
@@ -173,7 +176,7 @@ class Capture:
         return list(new.items())
 
     def _resolve(self, container_id: str, address: str) -> tuple[str, frozenset[str]]:
-        """Name of an address, and the containers that can have it."""
+        """Returns the name of an address and the containers that may own it."""
         resolved = self._names.get((container_id, address))
         if resolved is None:
             resolved = self._names[container_id, address] = self._describe_owner(
@@ -182,7 +185,7 @@ class Capture:
         return resolved
 
     def _is_on_network(self, container_id: str, address: str) -> bool:
-        """Tells whether a container has an address on the networks that are captured."""
+        """Returns whether a container's address is on one of the captured networks."""
         network = self._owners.owner(self.nodes[container_id], address).network
         return network is not None and network.id in self._networks
 
@@ -199,7 +202,7 @@ class Capture:
     # Nodes
 
     async def _listen(self, node_id: str, ids: list[str]) -> None:
-        """Reads what a node catches; begins again when its connection was lost."""
+        """Reads a node's capture, and reconnects if the connection is lost."""
         while True:
             try:
                 await self._read(node_id, await self._cluster.inside.probe(node_id), ids)
@@ -224,7 +227,7 @@ class Capture:
                 async for line in parts:
                     self.problems.pop(node_id, None)
                     self._on_part(node_id, name, ids, _read_part(line))
-                    await asyncio.sleep(0)  # many may have waited; keys come first
+                    await asyncio.sleep(0)  # many parts may be queued; let key handling run
         finally:
             holding.cancel()
             self._reported.pop(name, None)
@@ -252,7 +255,7 @@ class Capture:
 
 
 async def _keep_alive(program: NodeProgram, name: str) -> None:
-    """Asks a node to go on, again and again: it ends by itself where nobody does."""
+    """Renews the capture's lease periodically; the node stops capturing when it expires."""
     while True:
         await asyncio.sleep(_KEEPALIVE_INTERVAL)
         with contextlib.suppress(BackendError):

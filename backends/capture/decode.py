@@ -1,4 +1,4 @@
-"""Reads the first bytes of an IP packet: who sends what to whom, and what can be said about it in words."""
+"""Decodes the first bytes of an IP packet into headers and a short description."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import NamedTuple, TypeVar
 T = TypeVar("T")
 _PROTOCOLS = {1: "icmp", 6: "tcp", 17: "udp", 58: "icmp6"}
 _FIN, _SYN, _RST, _ACK = 1, 2, 4, 16
-#: Docker's own name server in every container; packets to it have another port than 53.
+#: Docker's embedded DNS server; packets to it use a port other than 53.
 RESOLVER = "127.0.0.11"
 _HTTP = re.compile(rb"(?:HTTP/\d\S* )?([A-Z]{3,9} \S+(?= HTTP/|$)|(?<= )\d{3} [^\r\n]*)")
 _PRINTABLE = re.compile(rb"[ -~]{4,}")
@@ -24,8 +24,6 @@ _UNREACHABLE = {0: "no route to that network", 1: "no such host", 3: "nobody lis
 
 
 class PacketHeaders(NamedTuple):
-    """Headers of a packet."""
-
     protocol: str
     """``tcp``, ``udp``, ``icmp``, ``icmp6``, else its number."""
     source: str
@@ -33,20 +31,20 @@ class PacketHeaders(NamedTuple):
     source_port: int = 0
     target_port: int = 0
     size: int = 0
-    """Bytes of the whole packet."""
+    """Size of the whole packet in bytes."""
     length: int = 0
-    """Bytes that it carries behind its headers."""
+    """Size of the payload in bytes."""
     body: bytes = b""
-    """The first of them."""
+    """The first bytes of the payload."""
     flags: int = 0
     sequence: int = 0
     acknowledged: int = 0
     ident: int = 0
-    """Number of the packet, which retries do not share."""
+    """IP identification field, which differs between retransmissions."""
 
     @property
     def span(self) -> int:
-        """Numbers that it takes of a TCP connection's sequence: both ends count them alike, however it was cut."""
+        """Count of TCP sequence numbers it occupies; the same at both ends regardless of segmentation."""
         return self.length + bool(self.flags & _SYN) + bool(self.flags & _FIN) if self.protocol == "tcp" else 0
 
 
@@ -56,7 +54,7 @@ def _address(data: bytes) -> str:
 
 
 def parse_headers(data: bytes) -> PacketHeaders | None:
-    """Returns the headers; ``None`` where too few bytes were kept, or it is no IP packet."""
+    """Returns the headers, or ``None`` if the data is truncated or not an IP packet."""
     try:
         if data[0] >> 4 == 4:
             size, ident, fragment, _, number = unpack_from("!HHHBB", data, 2)
@@ -67,7 +65,7 @@ def parse_headers(data: bytes) -> PacketHeaders | None:
         else:
             return None
         source_port = target_port = flags = sequence = acknowledged = 0
-        if not fragment & 0x1FFF:  # a later piece has no ports
+        if not fragment & 0x1FFF:  # later fragments have no ports
             if number in (6, 17):
                 source_port, target_port = unpack_from("!HH", data, start)
             if number == 17:
@@ -83,7 +81,7 @@ def parse_headers(data: bytes) -> PacketHeaders | None:
 
 
 def describe(head: PacketHeaders) -> tuple[str, str]:
-    """Returns what a packet does in one word, and what it says."""
+    """Returns the kind of a packet and a summary of its content."""
     flags = head.flags
     if head.protocol == "tcp":
         if flags & _SYN:
@@ -103,7 +101,7 @@ def describe(head: PacketHeaders) -> tuple[str, str]:
 
 
 def summarize_payload(body: bytes) -> str:
-    """Returns what can be read of the bytes that a packet carries: a line of HTTP, else the longest text."""
+    """Returns the readable part of a payload: an HTTP line, or else the longest printable text."""
     if match := _HTTP.match(body):
         return match[1].decode("ascii", "replace")
     if len(body) > 2 and body[0] in _TLS and body[1] == 3:
@@ -112,7 +110,7 @@ def summarize_payload(body: bytes) -> str:
 
 
 def _try_decode(function: Callable[[T], tuple[str, str]], data: T) -> tuple[str, str] | None:
-    """Returns what a function tells, or ``None`` where too few bytes were kept for it."""
+    """Returns the function's result, or ``None`` if the data is truncated."""
     try:
         return function(data)
     except (TooShort, IndexError, ValueError):
@@ -120,7 +118,6 @@ def _try_decode(function: Callable[[T], tuple[str, str]], data: T) -> tuple[str,
 
 
 def _describe_dns(data: bytes) -> tuple[str, str]:
-    """Question or answer of a name server."""
     flags, _, answers = unpack_from("!HHH", data, 2)
     name, at = _name(data, 12)
     kind = int(unpack_from("!H", data, at)[0]) if len(data) >= at + 2 else 0
@@ -136,7 +133,7 @@ def _describe_dns(data: bytes) -> tuple[str, str]:
 
 
 def _addresses(data: bytes, at: int, count: int) -> list[str]:
-    """Returns addresses of an answer, as far as they were kept."""
+    """Returns the addresses in a DNS answer, as far as they were captured."""
     addresses = []
     for _ in range(count):
         if len(data) <= at:
@@ -152,7 +149,7 @@ def _addresses(data: bytes, at: int, count: int) -> list[str]:
 
 
 def _name(data: bytes, at: int) -> tuple[str, int]:
-    """Returns a name, and where it ends; one that refers to another place is not followed."""
+    """Returns a DNS name and its end offset; compression pointers are not followed."""
     parts = list[str]()
     while at < len(data) and data[at]:
         if data[at] >= 192:

@@ -1,27 +1,27 @@
-"""Which packets are caught, and how much of each."""
+"""Which packets to capture, and how many bytes of each."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-#: Bytes of a packet where nothing else is said.
+#: Default number of bytes captured per packet.
 DEFAULT_SNAPLEN = 96
 
 
 @dataclass(frozen=True, slots=True)
 class CaptureOptions:
-    """Packets of one port, or all."""
+    """Port filter and snapshot length."""
 
     port: int = 0
     """0 for all."""
     protocol: str = ""
     snaplen: int = DEFAULT_SNAPLEN
-    """Bytes that are kept of each."""
+    """Bytes captured per packet."""
 
     @classmethod
     def of(cls, port: str = "", snaplen: str = "") -> CaptureOptions:
-        """Reads ``3306`` or ``53/udp``, and a number of bytes. Raises ``ValueError`` with a sentence."""
+        """Parses ``3306`` or ``53/udp``, and a byte count. Raises ``ValueError`` with a message for the user."""
         number, slash, protocol = port.partition("/")
         valid_protocol = protocol in ("tcp", "udp") if slash else True
         if port and not (number.isascii() and number.isdecimal() and 0 < int(number) < 65536 and valid_protocol):
@@ -32,7 +32,7 @@ class CaptureOptions:
 
     @classmethod
     def parse(cls, args: Sequence[str]) -> tuple[list[str], CaptureOptions]:
-        """Reads ``web db --port 3306 --bytes 200``: the names, and what is wanted. Raises ``ValueError``."""
+        """Parses ``web db --port 3306 --bytes 200`` into names and options. Raises ``ValueError``."""
         names, values = list[str](), {"--port": "", "--bytes": ""}
         rest = [part for word in args for part in (word.split("=", 1) if word.startswith("--") else (word,))]
         while rest:
@@ -46,6 +46,6 @@ class CaptureOptions:
         return names, cls.of(*values.values())
 
     def __str__(self) -> str:
-        """As it is typed behind names."""
+        """Returns the options as they are typed after the names."""
         port = f"--port {self.port}{f'/{self.protocol}' if self.protocol else ''}" if self.port else ""
         return f"{port} {f'--bytes {self.snaplen}' if self.snaplen != DEFAULT_SNAPLEN else ''}".strip()

@@ -1,4 +1,4 @@
-"""Packets in the order of time: what was caught at both of its ends is one, and says whether it arrived."""
+"""Orders captured packets by time, and matches both ends of a packet to determine whether it arrived."""
 
 from __future__ import annotations
 
@@ -14,45 +14,44 @@ from msgspec.structs import replace
 from backends.capture.decode import RESOLVER, PacketHeaders, describe, parse_headers
 from backends.model import Value
 
-#: Packets that are kept; a file has them all.
+#: Number of packets kept in memory; a capture file gets all of them.
 MAX_PACKETS = 5000
-#: Seconds by which clocks may differ: the end where a packet arrived waits for the one where it left, and after another
-#: such time packets are shown, in their order.
+#: Allowed clock skew in seconds. An arrival waits this long for its departure; after twice this time packets are shown,
+#: in order.
 _CLOCK_SKEW = 0.15
-#: Seconds after which a packet is lost, and for which it is remembered; the first of a connection longer, since it is
-#: tried again after 1, 3, 7 and 15 s.
+#: Seconds until a packet counts as lost, and for which it is remembered. A SYN is remembered longer, since it is
+#: retransmitted after 1, 3, 7 and 15 s.
 _LOST_AFTER, _RETENTION, _SYN_RETENTION = 2.0, 5.0, 20.0
-#: Steps that are done without a pause: keys wait for them.
+#: Steps processed without yielding; they delay key handling.
 _BATCH_SIZE = 1000
 _SEQUENCE_MASK = 0xFFFFFFFF
 _NO_RECEIVERS = frozenset[str]()
 
 
 class DeliveryStatus(StrEnum):
-    """What became of a packet."""
+    """Whether a packet reached its destination."""
 
     UNKNOWN = ""
-    """Nobody listens at its other end."""
+    """The receiving end is not being captured."""
     UNDERWAY = "underway"
     YES = "yes"
     LOST = "lost"
     MISSED = "missed"
-    """It may have arrived: packets were missed there."""
+    """It may have arrived: the capture dropped packets at the receiving end."""
 
 
 class CapturedPacket(NamedTuple):
-    """Packet as one container saw it."""
+    """Packet as seen in one container."""
 
     time: float
     container_id: str
-    """ID of the container."""
     direction: int
-    """0 if it left, 1 if it arrived, 2 if it stayed within."""
+    """0 for outgoing, 1 for incoming, 2 for within the container."""
     data: bytes
 
 
 class Packet(Value, frozen=True, kw_only=True):
-    """Packet, or a gap, whose ``what`` is ``missed``."""
+    """Packet, or a gap in the capture (``what`` is ``missed``)."""
 
     number: int
     time: float
@@ -61,7 +60,7 @@ class Packet(Value, frozen=True, kw_only=True):
     what: str
     """``connect accept data close reset ack question answer ping pong refused``, ``too big``, ``expired``, ``icmp``."""
     text: str = ""
-    """What it says; anybody may have written that."""
+    """Summary of the payload; untrusted text."""
     head: PacketHeaders = PacketHeaders("", "", "")
     data: bytes = b""
     arrived: DeliveryStatus = DeliveryStatus.UNKNOWN
@@ -73,32 +72,32 @@ class Packet(Value, frozen=True, kw_only=True):
 
 @dataclass(slots=True)
 class _Sent:
-    """Packet that was seen leaving."""
+    """Packet that was seen leaving a container."""
 
     ident: int
     pair: tuple[str, str]
-    """Names of sender and target."""
+    """Names of the sender and the destination."""
     since: float
     """When it was first sent."""
     tries: int
     remaining: int
-    """Numbers of the sequence that have yet to arrive; 1 where it has none."""
+    """Sequence numbers that have yet to arrive; 1 for a packet without any."""
     expected: frozenset[str]
     candidates: frozenset[str]
-    """Containers that can get it."""
+    """Containers that can receive it."""
     number: int = -1
-    """Number of its packet, once that is shown."""
+    """Number of its packet, once shown."""
     status: DeliveryStatus = DeliveryStatus.UNKNOWN
     came_to: str = ""
 
 
-#: Tells from an address, as a container sees it, its name and the IDs of the containers that can have it; an empty one
-#: stands for others.
+#: Maps a container ID and an address to the address's name and the IDs of the containers that may own it; an empty ID
+#: means containers that are not captured.
 AddressResolver = Callable[[str, str], tuple[str, frozenset[str]]]
 
 
 class PacketLog:
-    """Takes what is caught at ``places``, names by ID; ``save`` gets each packet once."""
+    """Collects packets captured in ``containers`` (names by ID); ``save`` receives each packet once."""
 
     def __init__(
         self,
@@ -109,29 +108,29 @@ class PacketLog:
         self._resolve, self._save, self._max_packets = resolve, save, max_packets
         self.containers: dict[str, str] = {}
         self.listening: set[str] = set()
-        """Containers whose node has told until now; what others got is not known."""
+        """Containers whose node is currently reporting; what the others received is unknown."""
         self.packets: dict[int, Packet] = {}
-        """The newest ones, by number."""
+        """The newest packets, by number."""
         self.sides: dict[str, int] = {}
-        """Side of each container, where only packets count that pass between different ones."""
+        """Side of each container; if set, only packets between different sides count."""
         self.accepts: Callable[[str, str], bool] = lambda container_id, address: True
-        """Tells whether packets of a container count, by its own address."""
+        """Filters a container's packets by its own address."""
         self.total = self.changes = 0
         self.captured, self.missed = Counter[str](), Counter[str]()
-        """By ID of the container."""
+        """Counts by container ID."""
         self.lost = Counter[tuple[str, str]]()
-        """Packets that were lost one after the other, by sender and target."""
+        """Consecutive lost packets, by sender and destination."""
         self._waiting: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
-        """Steps with their times."""
+        """Pending steps with their due times."""
         self._steps, self._settled = 0, 0.0
         self._sent: dict[tuple[object, ...], list[_Sent]] = {}
         self._expiry: list[tuple[float, int, tuple[object, ...]]] = []
         self._in_flight: deque[tuple[float, _Sent]] = deque()
         self._gaps: dict[str, tuple[float, int]] = {}
-        """When each container last missed packets, and the number of the gap."""
+        """When the capture last dropped packets in each container, and the number of that gap."""
 
     def record(self, captured: CapturedPacket) -> None:
-        """Takes a packet; ``settle`` shows it."""
+        """Queues a packet; ``settle`` shows it."""
         head = parse_headers(captured.data)
         if head is not None and self.accepts(
             captured.container_id, head.target if captured.direction == 1 else head.source
@@ -146,7 +145,7 @@ class PacketLog:
         heapq.heappush(self._waiting, (due, self._steps, step, args))
 
     def record_dropped(self, container_id: str, count: int, now: float) -> None:
-        """Notes packets that a container had no room for."""
+        """Records packets that were dropped because a container's capture buffer was full."""
         self.missed[container_id] += count
         last, number = self._gaps.get(container_id, (0.0, -1))
         old = self.packets.get(number)
@@ -162,8 +161,10 @@ class PacketLog:
             self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
 
     def settle(self, until: float) -> bool:
-        """Shows packets until a time for which every node has told what it caught, and tells what is lost. Returns
-        false where more wait: others have their turn first."""
+        """Shows packets up to a time that every node has reported, and marks lost ones.
+
+        Returns false if more are pending, so that other tasks can run first.
+        """
         for _ in range(_BATCH_SIZE):
             if not self._waiting or self._waiting[0][0] > until:
                 break
@@ -204,7 +205,7 @@ class PacketLog:
         return not self.sides or ("" not in others and any(self.sides.get(one, own) != own for one in others))
 
     def _on_local(self, captured: CapturedPacket, head: PacketHeaders) -> None:
-        """A packet between programs of one container."""
+        """Handles a packet between processes of one container."""
         if self.sides:
             return
         name = self.containers[captured.container_id]
@@ -242,7 +243,7 @@ class PacketLog:
     def _on_outgoing(self, captured: CapturedPacket, head: PacketHeaders) -> None:
         name, candidates = self._resolve(captured.container_id, head.target)
         expected = candidates & self.listening
-        # Where some of its receivers are not listened at, it may be with them. Late news came after what followed it.
+        # A receiver that is not captured may have got it. A late report arrives after the packets that followed it.
         expected = expected if expected == candidates and captured.time > self._settled - _CLOCK_SKEW else _NO_RECEIVERS
         key = _key(head)
         earlier = self._sent.setdefault(key, [])
@@ -278,7 +279,7 @@ class PacketLog:
             and candidates <= self.listening
             and not candidates & self._gaps.keys()
         ):
-            return  # a part of a larger packet of which another part was lost
+            return  # segment of a larger packet that lost another segment
         if not self._is_included(captured.container_id, candidates):
             return
         ends = name, self.containers[captured.container_id]
@@ -287,13 +288,13 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Notes the arrival of what left; on the way the numbers of a connection may be cut into packets otherwise."""
+        """Marks sent packets as arrived; TCP data may be resegmented in transit."""
         at, rest = head.sequence, head.span or 1
         while pending:
             sent = next((one for one in reversed(pending) if one.remaining and one.ident == head.ident), None)
             sent = sent or next((one for one in reversed(pending) if one.remaining), None)
             if sent is None:
-                return  # it came twice
+                return  # duplicate
             part = min(rest, sent.remaining)
             rest, sent.remaining, at = rest - part, sent.remaining - part, (at + part) & _SEQUENCE_MASK
             if not sent.remaining:
@@ -325,7 +326,7 @@ class PacketLog:
 
 
 def _key(head: PacketHeaders) -> tuple[object, ...]:
-    """What a packet has at both of its ends, whoever translates addresses between them."""
+    """Returns the fields that identify a packet at both ends, even across NAT."""
     if head.span:
         return head.source_port, head.target_port, head.sequence
     if head.protocol == "tcp":

@@ -1,4 +1,4 @@
-"""Writes packets to a file that tcpdump and Wireshark read, whole at every moment."""
+"""Writes packets to a pcap file for tcpdump and Wireshark; the file is valid at all times."""
 
 from __future__ import annotations
 
@@ -9,18 +9,20 @@ import struct
 from backends.errors import BackendError
 
 _HEADER = struct.pack("<IHHiIII", 0xA1B2C3D4, 2, 4, 0, 0, 262144, 101)
-"""Times in microseconds, packets of up to 256 KiB that begin with their IP header."""
+"""Microsecond timestamps; raw IP packets of up to 256 KiB."""
 _RECORD = struct.Struct("<IIII")
 
 
 class PcapFile:
-    """A new file, which only its owner may read; ``-`` is the standard output. Raises ``BackendError`` where it cannot
-    be written."""
+    """New pcap file, readable only by its owner; ``-`` is standard output.
+
+    Raises ``BackendError`` if it cannot be written.
+    """
 
     def __init__(self, path: str, limit: int) -> None:
         self.path, self.size, self.limit = path, len(_HEADER), limit
         self.full = False
-        """Whether a packet was left out because the file would have become larger than ``limit``."""
+        """Whether a packet was omitted because the file would have exceeded ``limit``."""
         self._written, self._waiting = 0, [_HEADER]
         try:
             self._file = 1 if path == "-" else os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
@@ -31,7 +33,7 @@ class PcapFile:
         self.flush()
 
     def add(self, time: float, data: bytes, size: int) -> None:
-        """Takes the first bytes of a packet of ``size`` bytes."""
+        """Buffers the first bytes of a packet of ``size`` bytes."""
         room = _RECORD.size + len(data)
         self.full = self.full or self.size + room > self.limit
         if not self.full:
@@ -41,14 +43,14 @@ class PcapFile:
             self.size += room
 
     def flush(self) -> None:
-        """Writes what was taken. Raises ``BackendError`` where that fails: what was written before stays whole."""
+        """Writes buffered packets. Raises ``BackendError`` on failure; earlier data stays valid."""
         left = memoryview(b"".join(self._waiting))
         self._waiting = []
         try:
             while left:
                 left = left[os.write(self._file, left) :]
         except BrokenPipeError:
-            raise  # the reader has ended
+            raise  # the reader has exited
         except OSError as error:
             self.size = self._written
             if self.path != "-":
@@ -57,7 +59,7 @@ class PcapFile:
         self._written = self.size
 
     def close(self) -> None:
-        """Ends it; a file without a packet is removed."""
+        """Closes the file, and removes it if it has no packets."""
         if self.path != "-":
             os.close(self._file)
             if self._written <= len(_HEADER):

@@ -1,5 +1,5 @@
-"""Changes: what a form, a typed line and a pasted docker command all become, and how it is planned, sent and watched.
+"""Plans, sends and watches changes, whether they come from a form, the command line or a pasted docker command.
 
-Headless and pure as far as the engine is not asked. The words, defaults and requests are those of the docker CLI
-(docker/cli 28.2, ``cli/command/{service,network,swarm,node}`` and ``opts``), held by recordings in the tests.
+Independent of the UI, and pure except for engine queries. Flags, defaults and requests match the docker CLI (docker/cli
+28.2, ``cli/command/{service,network,swarm,node}`` and ``opts``); the tests verify this against recordings.
 """

@@ -1,6 +1,6 @@
-"""Candidates of each completion source, from the objects of the cluster. Pure.
+"""Completion candidates for each source, taken from the cluster's objects. Pure.
 
-Paths of files (``Source.FILE``) are found by the caller's function: nothing is read here.
+File paths (``Source.FILE``) come from a function that the caller supplies; this module does no I/O.
 """
 
 from __future__ import annotations
@@ -22,48 +22,48 @@ from backends.state.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A value that completion offers. Names in it are as engines give them: hostile text."""
+    """A completion candidate. Names come straight from the engines, so treat them as untrusted text."""
 
     text: str
     detail: str = ""
-    """A description in a few words."""
+    """Short description."""
     more: bool = False
-    """True where more has to follow: ``spread=``, ``web=``."""
+    """True if the candidate is only a prefix: ``spread=``, ``web=``."""
     creates: str = ""
-    """Name, at the end of ``text``, of a network that is created first when this is chosen."""
+    """Network that is created first if this candidate is chosen; its name is the end of ``text``."""
 
 
 @dataclass(frozen=True, slots=True)
 class CompletionContext:
-    """All that candidates are taken from."""
+    """The data that candidates are drawn from."""
 
     snapshot: Snapshot = EMPTY
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
     addresses: Sequence[tuple[str, str]] = ()
-    """(address, interface) of the machine that the engine is on."""
+    """(address, interface) pairs of the engine's host."""
     routes: Sequence[SubnetRoute] = ()
     api_version: str = ""
     paths: Callable[[str], Sequence[tuple[str, str]]] = lambda typed: ()
-    """Paths of this machine for what is typed of one, each with what it is; a folder ends with a slash."""
+    """Returns (path, description) for local paths that match a typed prefix. Directories end with a slash."""
     subject: Service | Node | None = None
-    """The service or node of the line, for flags that take something from it."""
+    """The service or node named in the command, for flags whose candidates depend on it."""
     is_local: bool = False
-    """True where the engine is on this machine: sources of bind mounts are its paths."""
+    """True if the engine runs on this machine, so bind mount sources are local paths."""
 
 
 def candidates(source: Source, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Lists all values of a source, in the order shown."""
+    """Returns all candidates of a source, in display order."""
     provider = _SOURCES.get(source)
     return tuple(provider(context)) if provider is not None else ()
 
 
 def path_candidates(typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Paths for what is typed of one: whole ones, a folder to be gone on from."""
+    """Returns the full paths that match a typed prefix. Directories can be completed further."""
     return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in context.paths(typed))
 
 
 def choices(flag: Flag) -> tuple[Candidate, ...]:
-    """The flag's own choices."""
+    """Returns the flag's fixed choices."""
     values = flag.choices or (("true", "false") if flag.is_bool else ())
     return tuple(Candidate(text, "the default" if text == flag.default else "") for text in values)
 
@@ -82,20 +82,20 @@ def _images(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def _networks(context: CompletionContext) -> Iterator[Candidate]:
-    """Offers networks of the swarm and of this engine; a name that several nodes have is one."""
+    """Returns the swarm's and this engine's networks, each name once."""
     snapshot = context.snapshot
     mine = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
     return _sorted({n.name: _network(n) for n in mine if not n.ingress})
 
 
 def service_networks(context: CompletionContext) -> Iterator[Candidate]:
-    """Networks that a service can use: those of the whole swarm, and the host's."""
+    """Returns the networks a service can use: swarm-scoped networks and ``host``."""
     networks = context.snapshot.networks.values()
     return _sorted({n.name: _network(n) for n in networks if (n.is_swarm and not n.ingress) or n.name == "host"})
 
 
 def new_network(typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Offers to create the network that is typed, where there is none and the name is valid."""
+    """Offers to create the typed network, if it does not exist and the name is valid."""
     snapshot = context.snapshot
     if not snapshot.is_manager or not is_valid_name(typed) or find_network(snapshot, typed) is not None:
         return ()
@@ -118,7 +118,7 @@ def _containers(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def _nodes(context: CompletionContext) -> Iterator[Candidate]:
-    """Host names, and the IDs of those whose name is another one's too."""
+    """Returns host names, or node IDs where a host name is ambiguous."""
     nodes = context.snapshot.nodes.values()
     names = Counter(node.hostname for node in nodes)
     return _sorted(
@@ -130,8 +130,10 @@ def _nodes(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def _constraints(context: CompletionContext) -> Iterator[Candidate]:
-    """Offers labels and other properties of nodes, with how many match: ``node.labels.zone==a``. Case does not count,
-    as the scheduler compares them."""
+    """Yields constraints such as ``node.labels.zone==a``, with the number of matching nodes.
+
+    Values are compared case-insensitively, as the scheduler does.
+    """
     nodes = context.snapshot.nodes
     texts: dict[str, None] = {}
     count: Counter[tuple[str, str]] = Counter()
@@ -155,7 +157,7 @@ def _constraints(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def preferences(context: CompletionContext) -> Iterator[Candidate]:
-    """Keys that tasks may be spread over: ``spread=node.labels.zone``."""
+    """Returns placement preferences such as ``spread=node.labels.zone``."""
     values: dict[str, set[str]] = {}
     for node in context.snapshot.nodes.values():
         for kind, labels in (("node", node.labels), ("engine", node.engine_labels)):
@@ -197,7 +199,7 @@ def _subnets(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def removable(name: str, subject: Service | Node, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Values that a flag such as ``env-rm`` can take from a service or node; ``name`` is ``env``."""
+    """Returns the values that a flag such as ``env-rm`` (``name`` is ``env``) can remove from a service or node."""
     return tuple(Candidate(text, detail) for text, detail in _removable(name, subject, context) if text)
 
 

@@ -1,5 +1,8 @@
-"""What a clean-up removes. It asks the planners of the prune commands, with the ``pruneFilters`` of docker's
-``config.json``, so that it never takes or promises more than they do."""
+"""Determines what a cleanup removes.
+
+Uses the planners of the prune commands and the ``pruneFilters`` in docker's ``config.json``, so it never removes or
+promises more than those commands would.
+"""
 
 from __future__ import annotations
 
@@ -33,17 +36,17 @@ class CleanUp:
     containers: frozenset[str] = frozenset()
     images: frozenset[str] = frozenset()
     kept: Mapping[str, str] = field(default_factory=dict)
-    """Why an unused image stays, by its ID."""
+    """Reason why an unused image is kept, by image ID."""
     cache_until: float | None = None
-    """Build cache that was used after this time stays."""
+    """Build cache used after this time is kept."""
     filters: tuple[str, ...] = ()
     """The ``pruneFilters`` that apply."""
     refusal: str = ""
-    """Why nothing is removed, as part of a sentence."""
+    """Reason why nothing is removed, as a sentence fragment."""
 
 
 async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
-    """Only reads. Raises ``BackendError``."""
+    """Plans the cleanup of a node without changing anything. Raises ``BackendError``."""
     engine, env = await cluster.engine_at(node_id), CommandEnvironment()
     changer = Changer(cluster, Journal(None), node_id=node_id, node_engine=None if engine is cluster.engine else engine)
     snapshot = await changer.survey(_ALL_IMAGES)
@@ -63,7 +66,7 @@ async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
 
 
 def prunable(objects: Sequence[Image | Volume], snapshot: Snapshot) -> list[Image | Volume]:
-    """Those of the images or volumes that a prune with ``--all`` selects on their nodes. Raises ``BadCommand``."""
+    """Returns the images or volumes that a prune with ``--all`` would select. Raises ``BadCommand``."""
     chosen: set[str] = set()
     for node_id in {thing.node_id for thing in objects if isinstance(thing, Image)}:
         chosen |= _prunable_images(seen_from(snapshot, node_id))

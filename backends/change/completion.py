@@ -33,21 +33,22 @@ from backends.model import Node, Service, Snapshot
 
 @dataclass(frozen=True, slots=True)
 class Completion:
-    """Candidates for the text between ``start`` and ``end`` of the line: whole words, quoted for the shell. A candidate
-    that is not ``more`` is followed by a blank."""
+    """Candidates that replace the text between ``start`` and ``end`` of the line.
+
+    Each is a whole word, shell-quoted. A space follows it unless ``more`` is set.
+    """
 
     start: int
     end: int
     candidates: tuple[Candidate, ...] = ()
     flag: str = ""
-    """The flag whose value it is."""
+    """The flag whose value is being completed."""
     source: Source = Source.NONE
-    """Source of the candidates."""
     typed: str = ""
     """The part of the value typed so far."""
 
 
-#: Keys of long values, by flag type, with what may stand behind them.
+#: Keys of the long value syntax and their possible values, by flag type.
 _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType(
     {
         "mount": {
@@ -68,7 +69,7 @@ _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType
 
 
 def complete(text: str, cursor: int, context: CompletionContext) -> Completion:
-    """Completes the word at the cursor; text behind it is left alone. Empty where nothing is known."""
+    """Completes the word at the cursor, leaving the text after it unchanged."""
     head = text[:cursor]
     words = _words(head)
     if words is None:
@@ -84,13 +85,13 @@ def complete(text: str, cursor: int, context: CompletionContext) -> Completion:
 
 
 def _subject(words: Sequence[str], snapshot: Snapshot) -> Service | Node | None:
-    """Finds the service or node of a line: it stands at its end."""
+    """Finds the service or node that the command names."""
     objects: Iterable[Service | Node] = (snapshot.services if "service" in words[:3] else snapshot.nodes).values()
     return next((thing for thing in objects if thing.name in words[2:] or thing.id in words[2:]), None)
 
 
 def _words(head: str) -> tuple[Word, ...] | None:
-    """Words of the line so far; a quote that is open is closed."""
+    """Splits the line so far into words, closing an unterminated quote."""
     for closing in ("", "'", '"'):
         words = line_words(head + closing)
         if not isinstance(words, FlagError):
@@ -120,7 +121,7 @@ def _complete_word(before: tuple[Word, ...], typed: str, context: CompletionCont
 
 
 def _flags(verb: AnyVerb, given: Container[str], context: CompletionContext) -> Iterator[Candidate]:
-    """Flags that may still be given and that the engine has."""
+    """Yields the flags that can still be added and that the engine supports."""
     for flag in verb.table.values():
         if (flag.repeatable or flag.name not in given) and not newer(flag.since, context.api_version):
             yield Candidate(f"--{flag.name}", flag.help)
@@ -133,11 +134,11 @@ def _argument(verb: AnyVerb, parsed: Parsed, typed: str, context: CompletionCont
         return _completion(typed, () if parsed.ended else _flags(verb, parsed.values, context))
     source = verb.sources[min(number, len(verb.sources) - 1)] if verb.sources else Source.NONE
     if verb.name == "stack deploy" and not typed:
-        return Completion(0, 0)  # the first name would put a new file onto a stack that nobody named
+        return Completion(0, 0)  # completing the first name would deploy a new file to a stack the user did not name
     if source is Source.CHOICES:
         options: Iterable[Candidate] = map(Candidate, verb.arguments.strip("()").split("|"))
     else:
-        # Each name once: ``service rm web web`` is nothing that is meant.
+        # Offer each name only once: ``service rm web web`` makes no sense.
         used = {argument.partition("=")[0] for argument in arguments} if verb.max_args is None else set()
         available = path_candidates(typed, context) if source is Source.FILE else candidates(source, context)
         snapshot = context.snapshot
@@ -153,7 +154,7 @@ def _replicas(name: str, context: CompletionContext) -> str:
 
 
 def _value(flag: Flag, prefix: str, typed: str, context: CompletionContext) -> Completion:
-    """Completes a flag's value; ``ahead`` is the part of the word before it: ``--network=``."""
+    """Completes a flag's value. ``prefix`` is the part of the word before the value: ``--network=``."""
     _, part, _, source, _ = _split_value(flag, typed, context)
     prefixed = ((c, prefix + c.text) for c in value_candidates(flag, typed, context))
     quoted = ((c, text, quoting.quote(text)) for c, text in prefixed)
@@ -164,8 +165,7 @@ def _value(flag: Flag, prefix: str, typed: str, context: CompletionContext) -> C
 def _split_value(
     flag: Flag, typed: str, context: CompletionContext
 ) -> tuple[str, str, Iterable[Candidate], Source, bool]:
-    """(finished part of the value, typed text of its last part, candidates for that, their source, whether more
-    follows)."""
+    """Returns (finished prefix, typed last part, candidates for that part, their source, whether more follows)."""
     keys = _FIELDS.get(flag.type.name)
     done, comma, field = typed.rpartition(",")
     key, equals, value = field.partition("=")
@@ -188,7 +188,7 @@ def _split_value(
 
 
 def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Completes a flag's value in a form field: whole values, nothing quoted."""
+    """Completes a flag's value in a form field. Returns whole values, unquoted."""
     prefix, rest, options, source, more = _split_value(flag, typed, context)
     existing = tuple(Candidate(prefix + c.text, c.detail, c.more or more) for c in _matching(rest, options, source))
     return (*existing, *_new_network_candidates(flag, prefix, rest, source, context))
@@ -197,14 +197,14 @@ def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tupl
 def _new_network_candidates(
     flag: Flag, prefix: str, typed: str, source: Source, context: CompletionContext
 ) -> Iterator[Candidate]:
-    """Offers to create the network that is typed, below the existing ones."""
+    """Offers to create the typed network; listed below the existing ones."""
     if flag.type is NETWORK and source is Source.NETWORK and not flag.name.endswith("-rm"):
         for candidate in new_network(typed, context):
             yield replace(candidate, text=prefix + candidate.text)
 
 
 def _mount_types(flag: Flag) -> tuple[str, ...]:
-    """Only a container can mount an image; a service's flag is the one with a part of the spec."""
+    """Only containers can mount an image. Service flags are recognized by their ``part`` of the spec."""
     return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
 
 
@@ -224,19 +224,19 @@ def _plain(flag: Flag, typed: str, context: CompletionContext) -> Iterable[Candi
 
 def _source_candidates(flag: Flag, source: Source, typed: str, context: CompletionContext) -> Iterable[Candidate]:
     if source is Source.FILE:
-        # The source of a bind mount is a path of the machine on which the task runs.
+        # The source of a bind mount is a path on the host that runs the task.
         return path_candidates(typed, context) if context.is_local or flag.type.name != "mount" else ()
     return service_networks(context) if flag.type is NETWORK else candidates(source, context)
 
 
 def _completion(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> Completion:
-    """Candidates that begin with the typed text, then those that contain it."""
+    """Returns the candidates that start with the typed text, then those that contain it."""
     matches = _matching(typed, options, source)
     return Completion(0, 0, tuple(replace(c, text=quoting.quote(c.text)) for c in matches))
 
 
 def _matching(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> list[Candidate]:
-    """Paths fit already, also where their begin is written out (``~/``)."""
+    """Filters and ranks candidates. Paths are already filtered, and their prefix (``~/``) may have been expanded."""
     if source is Source.FILE:
         return list(options)
     needle = typed.lower()

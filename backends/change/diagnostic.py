@@ -9,47 +9,44 @@ from backends.change.cli.flag_error import FlagError
 
 
 class Severity(IntEnum):
-    """Severity of a diagnostic; the worst is the greatest."""
+    """Severity of a diagnostic; higher is worse."""
 
     NOTE = 1
-    """Worth knowing; nothing is wrong."""
+    """Informational; nothing is wrong."""
     WARNING = 2
-    """The engine would do it, and it may not be intended."""
+    """The engine would accept it, but it may be unintended."""
     ERROR = 3
-    """The engine would refuse it, or take it and never run it."""
+    """The engine would reject it, or accept it and never run it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Diagnostic:
-    """A sentence about one flag or argument."""
+    """A message about one flag or argument."""
 
     message: str
     flag: str = ""
-    """Name of the flag without dashes, or of the argument in capitals; empty for the whole."""
+    """Flag name without dashes, or argument name in capitals; empty for the whole command."""
     severity: Severity = Severity.ERROR
     instead: str = ""
-    """The remedy, as a sentence part."""
+    """The suggested fix, as a sentence fragment."""
     key: str = ""
-    """The KEY of the KEY=VALUE it is about, where the flag was given several."""
+    """The KEY of the affected KEY=VALUE, if the flag has several."""
 
 
 def error(message: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
-    """Makes an error: the engine would refuse it, or take it and never run it."""
     return Diagnostic(message, flag, Severity.ERROR, instead, key)
 
 
 def warning(message: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
-    """Makes a warning: it would be done, and may not be intended."""
     return Diagnostic(message, flag, Severity.WARNING, instead, key)
 
 
 def note(message: str, flag: str = "", instead: str = "") -> Diagnostic:
-    """Makes a note."""
     return Diagnostic(message, flag, Severity.NOTE, instead)
 
 
 def format_diagnostic(problem: Diagnostic | FlagError) -> str:
-    """Joins the problem and its remedy into one sentence."""
+    """Joins the problem and its suggested fix into one sentence."""
     text = problem.message.rstrip(".")
     if isinstance(problem, FlagError) and problem.file is not None:
         text = f"{problem.file}: {text}"
@@ -58,5 +55,5 @@ def format_diagnostic(problem: Diagnostic | FlagError) -> str:
 
 
 def as_diagnostic(flag_error: FlagError) -> Diagnostic:
-    """Turns an error of the line into a diagnostic."""
+    """Converts a command-line error to a diagnostic."""
     return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.instead)

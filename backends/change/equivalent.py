@@ -16,7 +16,7 @@ from backends.change.volume.verbs import recreate_volume_request
 from backends.errors import ApiError, NotFound
 from backends.model import Key, Kind
 
-#: The last API version that tells a MAC address that the user set from a generated one.
+#: The last API version that distinguishes a user-set MAC address from a generated one.
 _LAST_API_WITH_MAC = (1, 51)
 
 
@@ -30,8 +30,11 @@ class EquivalentRequest:
 
 
 async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> EquivalentRequest:
-    """Reads a service or container from its engine; with ``addresses`` a container keeps its fixed ones. Of networks
-    and volumes the snapshot knows enough. Raises ``BackendError``."""
+    """Builds the request that recreates an object. Raises ``BackendError``.
+
+    Services and containers are read from their engine; networks and volumes come from the snapshot. With ``addresses``,
+    a container keeps its static addresses.
+    """
     if key.kind in (Kind.NETWORK, Kind.VOLUME):
         network, volume = cluster.snapshot.networks.get(key.id), cluster.snapshot.volumes.get(key.id)
         if network is not None:
@@ -46,7 +49,7 @@ async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True)
         return EquivalentRequest(edit.as_create(spec, networks), tuple(omitted))
     inspected = as_object(await cluster.inspect(key))
     ingress = {network.name for network in cluster.snapshot.networks.values() if network.ingress}
-    # On a swarm network the engine records an assigned address as if it had been asked for.
+    # On a swarm network the engine records an assigned address as if it had been requested.
     local = {network.name for network in cluster.snapshot.networks.values() if addresses and not network.is_swarm}
     container = cluster.snapshot.containers.get(key.id)
     engine = await cluster.engine_at(container.node_id) if container and container.node_id else cluster.engine

@@ -1,4 +1,4 @@
-"""Settings that Docker ignores without a word, because their network or volume exists already."""
+"""Finds settings that Docker silently ignores because their network or volume already exists."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _VALUE_WIDTH = 40
 
 
 def network_differences(existing: Spec, wanted: Spec) -> list[str]:
-    """Compares a listed network with the body that would create it. What the engine fills in is no difference."""
+    """Compares a listed network with the body that would create it, ignoring the engine's defaults."""
     differences = [
         f"{key.lower()} {str(not wanted.get(key)).lower()} instead of {str(bool(wanted.get(key))).lower()}"
         for key in ("Internal", "Attachable")
@@ -42,7 +42,7 @@ def volume_differences(existing: Spec, wanted: Spec) -> list[str]:
     """Compares an inspected volume with the ``VolumeOptions`` of a mount."""
     labels = {key: value for key, value in as_object(wanted.get("Labels")).items() if key != STACK_LABEL}
     differences: list[str] = []
-    # A mount without a driver asks for any volume of that name; a stack's own volume is declared in full.
+    # A mount without a driver accepts any volume of that name; a stack's own volume is declared in full.
     if wanted.get("DriverConfig") or STACK_LABEL in as_object(wanted.get("Labels")):
         driver = nested(wanted, "DriverConfig", "Name") or "local"
         differences += _driver("driver", existing.get("Driver") or "local", driver)
@@ -59,7 +59,7 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Differences of two maps. An entry that is not wanted counts only if its key is ``removable``."""
+    """Yields the differences between two maps. An extra entry counts only if its key is in ``removable``."""
     for key in sorted(wanted.keys() | removable):
         if key not in existing:
             yield f"no {noun} {key}"

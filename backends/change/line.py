@@ -1,4 +1,4 @@
-"""From a line to a request and back."""
+"""Parses a command line into a request, and renders a request as a command line."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ from backends.redaction import redacted_arguments
 #: Options of ``sudo`` that take a value.
 _SUDO_VALUED = frozenset({"-u", "--user", "-g", "--group", "-h", "-p", "-C", "-r", "-t"})
 _BUT = "but the Docker daemon API version is"
-#: Begin of the engine's address in a line that is for one node of the swarm: ``docker -H ssh://worker-1 stop web``.
+#: Prefix of the engine address in a command for one swarm node: ``docker -H ssh://worker-1 stop web``.
 _SSH = "ssh://"
 
 
 def parse_line(text: str, env: CommandEnvironment | None = None) -> Request | tuple[FlagError, ...]:
-    """The request that a typed or pasted line means, or what is wrong with it. Nothing is asked or read."""
+    """Parses a typed or pasted line into a request, or returns its errors. Does no I/O."""
     words = line_words(text)
     if isinstance(words, FlagError):
         return (words,)
@@ -35,21 +35,23 @@ def parse_line(text: str, env: CommandEnvironment | None = None) -> Request | tu
 
 
 def parse_words(words: Sequence[str], env: CommandEnvironment | None = None) -> Request | tuple[FlagError, ...]:
-    """The same for words that a shell has taken apart; places are those in ``quoting.join(words)``. One word
-    may be a whole line that was put in quotes."""
+    """Like ``parse_line``, for arguments that a shell has already split.
+
+    Error positions refer to ``quoting.join(words)``. A single argument may be a whole quoted line.
+    """
     if len(words) == 1 and " " in words[0].strip():
         return parse_line(words[0], env)
     return _parse(words_from_argv(words), env)
 
 
 def is_change(text: str) -> bool:
-    """Tells whether a line is one of these commands, valid or not."""
+    """Returns whether a line is a change command, valid or not."""
     rest = docker_words(first_command(text))
     return not isinstance(rest, FlagError) and verb_named(*(word.text for word in rest[:2])) is not None
 
 
 def render(request: Request) -> str:
-    """The docker command of a request; ``parse_line`` makes the same request of it."""
+    """Returns a request's docker command; ``parse_line`` is the inverse."""
     if isinstance(request, Several):
         return " && ".join(map(render, (*request.parts, *request.last)))
     return quoting.join(rendered_words(request))
@@ -63,7 +65,7 @@ def redacted_line(request: Request) -> str:
 
 
 def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
-    """The words of a request's docker command."""
+    """Returns a request's docker command as an argument list."""
     verb = verb_of(request)
     where = ("-H", f"{_SSH}{request.node}") if request.node else ()
     words = ["docker", *where, *verb.short_name.split()]
@@ -79,7 +81,7 @@ def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]
     flag_like = arguments[:1] if not verb.interspersed else arguments
     if any(len(argument) > 1 and argument.startswith("-") for argument in flag_like):
         words.append("--")
-    if not secrets:  # the image stands between an entrypoint and its arguments
+    if not secrets:  # the image is between an entrypoint and its arguments
         arguments = (
             *redacted_arguments(arguments[:1]),
             *redacted_arguments(arguments[1:], (*arguments[:1], *entrypoint.split())),
@@ -116,7 +118,7 @@ def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request |
 
 
 def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None) -> tuple[FlagError, ...]:
-    """Errors for flags and commands that the engine's API version lacks, in the CLI's words."""
+    """Returns errors for flags and commands that the engine's API version lacks, worded as in the CLI."""
     version = env.api_version if env is not None else ""
     if newer(verb.since, version):
         message = (
@@ -134,7 +136,7 @@ def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None
 
 
 def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
-    """The words behind ``sudo`` and ``docker``, which may both be missing."""
+    """Returns the words after ``sudo`` and ``docker``, both of which are optional."""
     rest = list(words)
     if rest and rest[0].text.startswith(":") and len(rest[0].text) > 1:
         rest[0] = replace(rest[0], text=rest[0].text[1:], start=rest[0].start + 1)
@@ -167,13 +169,13 @@ def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
 
 
 def _expand_shorthand(words: Sequence[Word]) -> list[Word]:
-    """``stop web`` as ``container stop web``."""
+    """Expands ``stop web`` to ``container stop web``."""
     first = SHORT.get(words[0].text, ()) if words else ()
     return [*(replace(words[0], text=text) for text in first), *words[1:]] if first else list(words)
 
 
 def _engine(words: Sequence[Word]) -> tuple[str, int]:
-    """The node that ``-H ssh://NODE`` behind ``docker`` chooses, and the number of words that say so."""
+    """Returns the node selected by ``docker -H ssh://NODE``, and the number of words that the option takes."""
     at = next((n + 1 for n, word in enumerate(words) if word.text.rpartition("/")[2] == "docker"), len(words))
     if at > 1 and words[0].text != "sudo":
         return "", 0

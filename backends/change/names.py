@@ -1,7 +1,7 @@
-"""Names in docker commands: finds objects by name, ID or the start of an ID; checks names of new ones. Pure.
+"""Resolves objects by name, ID or ID prefix, and validates the names of new objects. Pure.
 
-A name counts more than an ID. Networks and containers of several nodes may share a name: then that of the engine's own
-node is meant, or of the swarm; where none of them is, no other is guessed.
+A name takes precedence over an ID prefix. Networks and containers on different nodes can share a name: the one on the
+engine's own node, or the swarm's, is chosen. If there is no such object, the name is ambiguous.
 """
 
 from __future__ import annotations
@@ -16,19 +16,19 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.model import Config, Container, Image, Kind, Network, Node, Secret, Service, Snapshot, Volume
 from backends.state.wording import listing
 
-#: Characters of an ID that are enough to mean it.
+#: Minimum length of an ID prefix.
 MIN_ID_PREFIX = 4
 Findable = Service | Node | Network | Container | Secret | Config | Volume | Image
-#: Longest names of services and networks, and of secrets and configs, in characters.
+#: Maximum name lengths: services and networks, then secrets and configs.
 _MAX_NAME, _MAX_DATA_NAME = 63, 64
-# SwarmKit's rules; networks of one engine have others. One letter a turn, or a long name would be refused slowly.
+# SwarmKit's rules; local networks have different ones. One letter per repetition avoids slow backtracking.
 _NAME = re.compile(r"[a-zA-Z0-9](?:[-_]*[A-Za-z0-9])*\Z")
 _DATA = re.compile(r"[a-zA-Z0-9](?:[\w.-]*[a-zA-Z0-9])?\Z", re.ASCII)
 _Object = TypeVar("_Thing", bound=Findable)
 
 
 def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
-    """Objects with that ID or name, else those whose ID begins with it. An image has several names."""
+    """Returns the objects with that ID or name, else those with that ID prefix. An image has several names."""
     candidates, names = list(objects), {text, with_tag(text)}
     matches = [thing for thing in candidates if thing.id == text]
     matches = matches or [
@@ -44,12 +44,12 @@ def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
 
 
 def _own_id(obj: Findable) -> str:
-    """Its ID as the engine shows it."""
+    """Returns the ID as the engine displays it."""
     return obj.image_id.removeprefix("sha256:") if isinstance(obj, Image) else obj.id
 
 
 def matching(snapshot: Snapshot, kind: Kind, text: str) -> Sequence[Findable]:
-    """All objects that a name may mean; more than one where it is not clear."""
+    """Returns all objects that a name can refer to; several if it is ambiguous."""
     if kind is Kind.NODE and text == "self":
         return [node for node in snapshot.nodes.values() if node.id == snapshot.node_id]
     matches: list[Findable] = _named(getattr(snapshot, f"{kind}s").values(), text)
@@ -58,13 +58,13 @@ def matching(snapshot: Snapshot, kind: Kind, text: str) -> Sequence[Findable]:
 
 
 def find(snapshot: Snapshot, kind: Kind, text: str) -> Findable | None:
-    """The one object that a name means."""
+    """Returns the object that a name refers to, or ``None`` if it is unknown or ambiguous."""
     matches = matching(snapshot, kind, text)
     return matches[0] if len(matches) == 1 else None
 
 
 def _finder(kind: Kind, cls: type[_Object]) -> Callable[[Snapshot, str], _Object | None]:
-    """Makes the function that finds the one object of a kind that a name means."""
+    """Returns a typed ``find`` for one kind."""
 
     def finder(snapshot: Snapshot, text: str) -> _Object | None:
         match = find(snapshot, kind, text)
@@ -79,14 +79,16 @@ find_volume, find_image = _finder(Kind.VOLUME, Volume), _finder(Kind.IMAGE, Imag
 
 
 def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
-    """The nodes of which it is not known what containers, volumes or images they have, by name."""
+    """Returns the names of the other nodes whose containers, volumes or images have not been listed."""
     others = (node for node in snapshot.nodes.values() if node.id != snapshot.node_id)
     return sorted(node.name for node in others if (kind, node.id) not in snapshot.listed_on)
 
 
 def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
-    """The ID of the node that has containers, volumes or images of these names; ``None`` where one is not known. Raises
-    ``BadCommand`` where several nodes have one of a name, or may have, or each has another."""
+    """Returns the ID of the node that has these containers, volumes or images; ``None`` if a name is unknown.
+
+    Raises ``BadCommand`` if a name exists, or may exist, on several nodes, or if the objects are on different nodes.
+    """
     locations: dict[str, str] = {}
     unlisted = listing(unlisted_nodes(snapshot, kind))
     article = "an" if kind is Kind.IMAGE else "a"
@@ -99,7 +101,7 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
             raise refuse(f"{len(nodes)} nodes have {article} {kind} {name}: {listing(hosts, 10)}", kind.upper(), where)
         if not nodes and not unlisted:
             return None
-        # IDs are of one object alone, and so are the names of tasks. What our own engine has is what docker means.
+        # IDs and task names are unique. As in docker, an object on the connected engine takes precedence.
         own = snapshot.node_id in nodes
         sure = own or any(thing.name != name or getattr(thing, "task_id", "") for thing in matches)
         if unlisted and not sure:
@@ -113,7 +115,7 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
 
 
 def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnostic:
-    """Error for a name that no object has, or several have; then with their IDs."""
+    """Returns the error for an unknown or ambiguous name. The latter lists the matching IDs."""
     several = matching(snapshot, kind, text)
     if several:
         named = any(one.name == text for one in several)
@@ -128,14 +130,14 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
 
 
 def unknown(names: Iterable[str], snapshot: Snapshot, kind: Kind) -> Iterator[Diagnostic]:
-    """Errors for the names that no object of a kind has, once these are listed."""
+    """Yields an error for each name that does not resolve, once that kind has been listed."""
     for name in names if kind in snapshot.listed else ():
         if find(snapshot, kind, name) is None:
             yield not_found(snapshot, kind, name, kind.name)
 
 
 def _distinguishing_detail(obj: Findable, snapshot: Snapshot) -> str:
-    """The property that tells an object from others of its name."""
+    """Returns a detail that distinguishes an object from others with the same name."""
     if isinstance(obj, Node):
         return f"{obj.state}, {obj.address}" if obj.address else obj.state
     if isinstance(obj, Service | Secret | Config):

@@ -1,4 +1,4 @@
-"""Plans: a request compiled, checked and told before anything is sent."""
+"""Plans: a request is compiled, checked and described before anything is sent."""
 
 from __future__ import annotations
 
@@ -29,47 +29,47 @@ from backends.model import Snapshot
 
 
 class ConfirmationLevel(IntEnum):
-    """Degrees of confirmation."""
+    """How much confirmation a change needs."""
 
     DO = 0
-    """Nothing to confirm: it only adds."""
+    """No confirmation: it only adds."""
     ASK = 1
-    """One line: it stops or restarts tasks."""
+    """A one-line prompt: it stops or restarts tasks."""
     CONFIRM = 2
-    """The plan, with Cancel as the default: it may lose data or quorum."""
+    """The full plan, with Cancel as the default: it may lose data or quorum."""
     REFUSE = 3
-    """Refused, since fatal or impossible: only typing overrides it."""
+    """Refused as fatal or impossible; only a typed confirmation overrides that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan(PlanSummary):
-    """A change as it is shown: the story of its verb, and all that is sent."""
+    """A change as shown to the user: its summary and everything that will be sent."""
 
     request: Request
     command: str
-    """The docker command that it equals."""
+    """The equivalent docker command."""
     findings: tuple[Diagnostic, ...] = ()
     warnings: tuple[str, ...] = ()
-    """Warnings that the CLI prints, or swallows."""
+    """Warnings that the CLI prints or suppresses."""
     compiled: Compiled | None = None
-    """All that is sent; ``None`` in a preview."""
+    """The calls to send; ``None`` in a preview."""
     undo: Undo = field(default_factory=Undo)
-    """The way back; empty in a preview."""
+    """How to revert the change; empty in a preview."""
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """All sentences, values that change included."""
+        """All summary lines, including changed values."""
         of_services = (f"{one.name} {value.message}" for one in self.services for value in one.values)
         return (*self.main, *(value.message for value in self.values), *of_services)
 
     @property
     def message(self) -> str:
-        """All sentences as one text."""
+        """All summary lines joined into one text."""
         return " ".join(self.lines) or f"{self.title}."
 
     @property
     def all_warnings(self) -> tuple[str, ...]:
-        """All warnings, each once: of the plan, its checks and the CLI."""
+        """The warnings of the plan, its checks and the CLI, without duplicates."""
         findings = [finding for finding in self.findings if finding.severity is Severity.WARNING]
         return tuple(
             dict.fromkeys((*self.cautions, *(format_diagnostic(finding) for finding in findings), *self.warnings))
@@ -77,24 +77,26 @@ class Plan(PlanSummary):
 
     @property
     def redacted_command(self) -> str:
-        """The docker command that it equals, secrets left out."""
+        """The equivalent docker command, with secrets redacted."""
         return redacted_line(self.request)
 
     @property
     def confirmation_text(self) -> str:
-        """Text to type where the change is fatal, or the context is production: the name, or the verb where there
-        are several or none."""
+        """The text to type to confirm a fatal change or one in a production context.
+
+        This is the object's name, or the verb if there is not exactly one object.
+        """
         names = self.request.subjects
         return names[0] if len(names) == 1 else verb_of(self.request).words[-1]
 
     @property
     def fatal(self) -> bool:
-        """True where the swarm would lose its quorum: only sent after ``typed`` was typed."""
+        """True if the swarm would lose its quorum. Such a plan needs ``confirmation_text`` to be typed."""
         return self.refusal is not None
 
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
-        """Diagnostics that keep it from being sent."""
+        """Diagnostics that block the plan."""
         return tuple(f for f in self.findings if f.severity is Severity.ERROR)
 
     @property
@@ -109,7 +111,7 @@ class Plan(PlanSummary):
 
     @property
     def verdict(self) -> ConfirmationLevel:
-        """Degree of confirmation that it needs."""
+        """The confirmation level that the plan needs."""
         if self.refusal is not None or self.errors:
             return ConfirmationLevel.REFUSE
         return {
@@ -120,12 +122,12 @@ class Plan(PlanSummary):
 
     @property
     def steps(self) -> tuple[ApiCall, ...]:
-        """Look-ups and writes; empty in a preview."""
+        """Lookups and writes; empty in a preview."""
         return self.compiled.steps if self.compiled is not None else ()
 
     @property
     def requests(self) -> list[dict[str, Json]]:
-        """``[{"method", "path", "body"}]``: exactly what is asked and sent, in order."""
+        """The exact API requests, in order, as ``[{"method", "path", "body"}]``."""
         return [step.as_json() for step in self.steps]
 
 
@@ -138,8 +140,10 @@ async def plan(
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
 ) -> Plan | tuple[FlagError, ...]:
-    """The plan of a request, look-ups made; changes nothing. Errors are what the CLI would refuse before sending.
-    Raises ``backends.errors`` where the engine cannot be asked."""
+    """Plans a request using read-only lookups, or returns the errors that the CLI would report before sending.
+
+    Raises ``BackendError`` if the engine cannot be queried.
+    """
     env, complete = env or CommandEnvironment(), verb_of(request).complete
     if complete is not None:
         try:
@@ -164,7 +168,7 @@ async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironm
 def preview(
     request: Request, snapshot: Snapshot, compiled: Compiled | None = None, *, env: CommandEnvironment | None = None
 ) -> Plan:
-    """Plans from the snapshot alone, and from ``compiled`` where the engine was asked."""
+    """Builds a plan from the snapshot, and from ``compiled`` if the engine has been queried."""
     env, verb = env or CommandEnvironment(environ={}), verb_of(request)
     pairs: list[tuple[Spec | None, Spec | None]] = [
         (t.before, t.after)
@@ -187,7 +191,7 @@ def preview(
     undo_command = redacted_line(undo.request) if undo.request is not None else ""
     facts = list(description.facts)
     if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
-        # So it is sent: see ``run/send.py``.
+        # This describes the behavior of ``run/send.py``.
         facts.append(("together", "if one is refused, the others are still done"))
     if undo_command or undo.note:
         facts.append(("undo", "; ".join(filter(None, (undo_command, undo.note)))))
@@ -205,7 +209,7 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """An undo that promises nothing back which the prediction says is gone."""
+    """Restricts an undo so that it does not promise to restore what the prediction says is lost."""
     if effects and all(effect.missing for effect in effects):
         return Undo()
     kinds = {effect.kind for effect in effects if effect.certain}
@@ -226,9 +230,9 @@ def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
 async def compile_request(
     request: Request, lookup: Lookup, env: CommandEnvironment | None = None
 ) -> Compiled | tuple[FlagError, ...]:
-    """Compiles a request into the API calls that the docker CLI makes of the same line. Only look-ups are made.
+    """Compiles a request into the API calls that the docker CLI makes for the same command. Only performs lookups.
 
-    Raises ``backends.errors`` where the engine cannot be asked.
+    Raises ``BackendError`` if the engine cannot be queried.
     """
     recorder = Recorder(lookup)
     try:
@@ -247,10 +251,10 @@ def check(
     env: CommandEnvironment | None = None,
     routes: Sequence[SubnetRoute] = (),
 ) -> tuple[Diagnostic, ...]:
-    """Findings, the worst first.
+    """Returns the diagnostics of a request, most severe first.
 
-    ``before`` and ``after`` are a service's specs where it is an update; what was wrong before is left out.
-    ``routes`` are those of all nodes that could be asked. Without ``around`` nothing outside is read.
+    For a service update, ``before`` and ``after`` are its specs; existing problems are omitted. ``routes`` are those of
+    all reachable nodes. Without ``env``, no files or environment variables are read.
     """
     env = env or CommandEnvironment(environ={})
     context = CheckContext(env, routes, before, after)
@@ -266,7 +270,7 @@ def _general(request: Request, env: CommandEnvironment) -> Iterator[Diagnostic]:
 
 
 def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
-    """Secrets that the journal or a draft did not keep."""
+    """Yields an error for each secret that was redacted in the journal or a draft."""
     table = verb_of(request).table
     values = [(name, value, table[name]) for name, texts in request.options.items for value in texts]
     for name, value, flag in (*values, ("args", " ".join(request.arguments), None)):

@@ -1,4 +1,4 @@
-"""Stories: title, text and undo, as each verb tells them for its plan."""
+"""The title, text and undo that each verb contributes to its plan."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.change.request import Request, Several
 
 @dataclass(frozen=True, slots=True)
 class PlanRefusal:
-    """Reason to refuse a plan, and safe ways to the same end."""
+    """The reason for refusing a plan, with safe alternatives."""
 
     message: str
     alternatives: tuple[str, ...] = ()
@@ -28,18 +28,18 @@ class Effect(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ChangedValue:
-    """A value of a service that differs, in words."""
+    """A changed value of a service, formatted for display."""
 
     what: str
     """``env LOG_LEVEL``; networks by their names."""
     before: str
-    """Empty where it is new; ``***`` where it is a secret."""
+    """Empty if it is new; ``***`` if it is a secret."""
     after: str
     effect: Effect
     message: str
     """``env LOG_LEVEL: debug → info.``"""
     manually_changed: bool = False
-    """True where it was changed since the last deploy of its stack: that is lost."""
+    """True if it was changed since the stack's last deploy. That change is lost."""
 
 
 class DeployAction(StrEnum):
@@ -66,15 +66,15 @@ class ServiceChange:
 
 @dataclass(frozen=True, slots=True)
 class Undo:
-    """The way back."""
+    """How to revert a change."""
 
     request: Request | None = None
-    """``None`` where it cannot be."""
+    """``None`` if it cannot be undone."""
     note: str = ""
-    """Limits of the way back, or the reason why there is none, as a sentence part."""
+    """Limits of the undo, or why there is none, as a sentence fragment."""
 
 
-#: Why something that was removed does not come back, and a node that left.
+#: Undo notes for a removed object and for a node that left.
 UNDO_RECREATE = "none: it has to be created again, and gets a new ID"
 UNDO_REJOIN = "none: it has to join again, with a token"
 
@@ -91,30 +91,31 @@ class PlanSummary:
     quorum: QuorumChange | None = None
     drain: Drain | None = None
     cautions: tuple[str, ...] = ()
-    """Warnings, a sentence each."""
+    """Warnings, one sentence each."""
     facts: tuple[tuple[str, str], ...] = ()
-    """(word, text) for further rows: ``room``, ``stays``."""
+    """(label, text) of additional rows."""
     values: tuple[ChangedValue, ...] = ()
-    """The changes in words."""
     services: tuple[ServiceChange, ...] = ()
     """What happens to each service of a stack."""
     footnotes: tuple[str, ...] = ()
-    """Those of its warnings that are shown last, since they would push the changes off the screen."""
+    """Warnings that are shown last, because they would push the changes off the screen."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Together(Several):
-    """Where one of these fails, those before it are undone."""
+    """All-or-nothing changes: if one fails, the earlier ones are undone."""
 
     name: str
-    """The object that they make."""
+    """Name of the object that they create."""
     summary: PlanSummary
-    """Told in place of the stories of its parts."""
+    """Shown instead of the parts' own summaries."""
     done: str
     """The outcome, as a sentence without its full stop."""
     pauses: int = 0
-    """So many parts come first, side by side. ``last`` has the way back of each, which is gone whatever comes of the
-    other parts."""
+    """Number of leading parts that run concurrently.
+
+    ``last`` holds their inverses, which run whatever happens to the other parts.
+    """
 
     @property
     def subjects(self) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""Filters of ``docker … prune``, read as the CLI and the engine read them. In doubt an object stays."""
+"""Filters of ``docker … prune``, interpreted as the CLI and the engine do. If in doubt, an object is kept."""
 
 from __future__ import annotations
 
@@ -44,9 +44,9 @@ class Prune(Request):
 
     flags = PRUNE
     accepted: ClassVar[tuple[str, ...]] = ("label", "label!", "until")
-    """The filters that the engine takes."""
+    """The filters that the engine accepts."""
     kind: ClassVar[Kind | None] = None
-    """What it removes; ``None`` for what has no labels."""
+    """The kind of object it removes; ``None`` if that has no labels."""
 
     @property
     def filters(self) -> Filters:
@@ -57,7 +57,7 @@ class Prune(Request):
         return by_name
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
-        """Reads the filters. Raises ``BadCommand`` for what the engine refuses."""
+        """Parses the filters. Raises ``BadCommand`` for those that the engine would reject."""
         by_name = self.filters
         for name in by_name:
             if name not in self.accepted:
@@ -68,7 +68,7 @@ class Prune(Request):
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """The label keys without which an object stays under ``label!=LABEL``."""
+        """The label keys that an object must have to be pruned under ``label!=LABEL``."""
         return ()
 
 
@@ -77,19 +77,22 @@ P = TypeVar("P", bound=Prune)
 
 @dataclass(frozen=True, slots=True)
 class PruneFilter:
-    """What an object must be like to be pruned."""
+    """The conditions that an object must meet to be pruned."""
 
     labels: Sequence[str] = ()
-    """It has all of these: ``KEY`` or ``KEY=VALUE``."""
+    """Labels that must all be present: ``KEY`` or ``KEY=VALUE``."""
     without: Sequence[str] = ()
-    """It has none of these. The engine mostly keeps only what has them all, which few expect."""
+    """Labels that must all be absent.
+
+    The engine usually keeps only objects that have all of them, which is surprising.
+    """
     until: float | None = None
-    """It was created up to then, by the engine's clock."""
+    """Latest creation time, by the engine's clock."""
 
     def matches(self, obj: Container | Image | Network | Volume) -> bool:
-        """True where the filters let an object go."""
+        """Whether the filters allow an object to be pruned."""
         if self.until is not None:
-            # Containers and images are listed with whole seconds, cut off.
+            # Containers and images are listed with times truncated to whole seconds.
             slack = 1 if isinstance(obj, Container | Image) else 0
             if obj.created is None or obj.created + slack > self.until:
                 return False
@@ -122,7 +125,7 @@ def parse_until(text: str, snapshot: Snapshot) -> float:
 
 
 def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """The test of a request's filters; nothing passes filters that the engine refuses."""
+    """Returns the predicate of a request's filters. Nothing matches filters that the engine would reject."""
     try:
         return request.validate(snapshot).matches
     except BadCommand:
@@ -130,7 +133,7 @@ def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image |
 
 
 def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """The engine's refusal of a filter, while the line is typed; and filters that look like a mistake."""
+    """Reports filters that the engine would reject or that look like a mistake, while the command is typed."""
     try:
         request.validate(snapshot)
     except BadCommand as refused:
@@ -141,7 +144,7 @@ def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> 
 
 
 def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    """The engine takes any label, so a mistyped one in ``label!=`` removes what it was meant to keep."""
+    """Warns of a likely typo in ``label!=``: the engine accepts any label, so it would remove what should be kept."""
     labels = [
         thing.labels
         for thing in (getattr(snapshot, f"{request.kind}s").values() if request.kind is not None else ())
@@ -158,15 +161,18 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
 
 
 def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
-    """Adds ``pruneFilters`` of the CLI's ``config.json`` as flags, so that the plan shows them. A label that the line
-    names wins over its opposite there. Raises ``BadCommand`` for a filter that the engine would refuse."""
+    """Adds ``pruneFilters`` from the CLI's ``config.json`` as flags, so that the plan shows them.
+
+    A label on the command line overrides its opposite in the file. Raises ``BadCommand`` for a filter that the engine
+    would reject.
+    """
     config = docker_config.load(environ, Path(folders.home()))
     for text in config.prune_filters:
         name, equals, value = text.partition("=")
         current = request.filters
         if not equals or value in (*current.get(name, ()), *current.get(_OPPOSITE.get(name, name), ())):
             continue
-        # Unlike a flag, the file is taken literally: no case is folded and no space is cut.
+        # Unlike a flag, the file is taken literally: no case folding or whitespace trimming.
         if name not in request.accepted or value != value.strip():
             raise refuse(f"invalid filter '{text}' in pruneFilters of {config.path}", "filter", "correct it there")
         values = (*request.options.values("filter"), text)
@@ -175,19 +181,22 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
 
 
 def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """The test of ``pruneFilters`` alone, for clean-ups that are no prune command. Raises ``BadCommand``."""
+    """Returns the predicate of ``pruneFilters`` alone, for cleanups other than prune commands.
+
+    Raises ``BadCommand``.
+    """
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
 async def complete(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
-    """``Verb.complete`` of a prune. The engine never sees its filters, so they are refused here."""
+    """``Verb.complete`` for a prune. The engine never sees the filters, so they are validated here."""
     request = with_default_filters(request, env.environ)
     request.validate(snapshot)
     return request, snapshot
 
 
 def prune_query(request: Prune, **more: str) -> str:
-    """The filters as the CLI sends them, with ``more`` of its own."""
+    """Returns the filter query as the CLI sends it, extended by ``more``."""
     by_name = {name: list(values) for name, values in request.filters.items()}
     for name, value in more.items():
         by_name.setdefault(name, []).append(value)
@@ -197,7 +206,10 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Makes the function that notes a prune as the CLI sends it. The steps of ``each`` are sent instead."""
+    """Returns a compile function that records a prune as the CLI sends it.
+
+    The steps of ``delete_each`` are sent instead.
+    """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:
         recorder.write("POST", f"/{collection}/prune{prune_query(request, **more(request))}")
@@ -208,8 +220,11 @@ def prunes(
 def delete_each(
     collection: str, names: Callable[[Any, Snapshot], Iterable[str]]
 ) -> Callable[[Any, Snapshot], tuple[ApiCall, ...]]:
-    """Makes the steps that remove each object of the plan by itself. The engine's own prune takes what falls out of use
-    meanwhile, images that a rollback needs, and networks that stopped containers need."""
+    """Returns a function that builds one ``DELETE`` per planned object.
+
+    The engine's own prune would also remove objects that became unused since the plan, images that a rollback needs,
+    and networks that stopped containers need.
+    """
     return lambda request, snapshot: tuple(
         ApiCall("DELETE", f"/{collection}/{image_segments(name)}", missing_ok=True) for name in names(request, snapshot)
     )

@@ -1,5 +1,7 @@
-"""Requests: docker commands that change something, as frozen values. A form, a typed line, a pasted line and a script
-all end in one."""
+"""Requests: immutable representations of docker commands that change something.
+
+Forms, typed and pasted commands, and scripts all produce one.
+"""
 
 from __future__ import annotations
 
@@ -11,26 +13,29 @@ from backends.change.cli.flags import FlagTable, OptionSet
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """A command with its arguments and flags. Equal requests send the same."""
+    """A command with its arguments and flags. Equal requests send the same API calls."""
 
     flags: ClassVar[FlagTable] = FlagTable(())
     argument_fields: ClassVar[tuple[str, ...]] = ()
-    """Fields with the arguments, in their order."""
+    """Names of the fields that hold the positional arguments, in order."""
     subject: ClassVar[str] = ""
-    """Field with the name of the object that it changes."""
+    """Name of the field that holds the target object's name."""
     options: OptionSet = field(default_factory=OptionSet)
     node: str = ""
-    """Name or ID of the node whose engine does it; empty is the one that has its objects, else the engine's own."""
+    """Name or ID of the node whose engine runs it.
+
+    Empty means the node that has its objects, else the connected one.
+    """
 
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
-        """Makes the request of a line's arguments. Raises ``BadCommand`` for those that cannot be."""
+        """Builds a request from a command's arguments. Raises ``BadCommand`` if they are invalid."""
         values: dict[str, Any] = dict(zip(cls.argument_fields, arguments, strict=False))
         return cls(**values, options=options)
 
     @property
     def arguments(self) -> tuple[str, ...]:
-        """The words behind the flags."""
+        """The positional arguments."""
         return tuple(getattr(self, place) for place in self.argument_fields)
 
     @property
@@ -69,7 +74,7 @@ class ManyNamed(Request):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FromImage(Request):
-    """A command that makes something of an image, with what runs in it."""
+    """A command that takes an image and an optional command to run in it."""
 
     image: str
     command: tuple[str, ...] = ()
@@ -89,11 +94,11 @@ class FromImage(Request):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Several(Request):
-    """Changes that are planned and asked about together, and sent one after the other."""
+    """Changes that are planned and confirmed together, and sent in sequence."""
 
     parts: tuple[Request, ...]
     last: tuple[Request, ...] = ()
-    """Changes that can only be planned when the others are made."""
+    """Changes that can only be planned after the others are applied."""
 
     @property
     def subjects(self) -> tuple[str, ...]:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-#: A spec as the engine's JSON; built and edited in place inside this package, never handed out half done.
+#: A spec as the engine's JSON. Edited in place inside this package, and only exposed when complete.
 Spec = dict[str, Any]
 
 
 def sub(spec: Spec, key: str) -> Spec:
-    """The object at ``key``, made where there is none."""
+    """Returns the object at ``key``, creating it if it is missing."""
     child = spec.get(key)
     if not isinstance(child, dict):
         child = spec[key] = {}
@@ -33,7 +33,7 @@ def as_object(value: Any) -> Spec:
 
 
 def assign(spec: Spec, key: str, value: Any) -> None:
-    """Sets, or takes out what is empty, as Go's ``omitempty`` does."""
+    """Sets a key, or removes it if the value is empty, like Go's ``omitempty``."""
     if value:
         spec[key] = value
     else:

@@ -1,4 +1,4 @@
-"""API calls of a change as values, and the recorder that notes them."""
+"""The API calls of a change as values, and the recorder that collects them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Lookup(Protocol):
 
     @property
     def api_version(self) -> str:
-        """The negotiated API version; empty is unknown."""
+        """The negotiated API version; empty if unknown."""
         ...
 
     async def call(
@@ -64,11 +64,11 @@ class ApiCall:
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Registry credentials; never shown."""
     missing_ok: bool = False
-    """A missing object counts as removed: with ``--force``, and in a clean-up."""
+    """True if a missing object counts as removed: with ``--force``, and in a cleanup."""
     id_placeholder: str = ""
-    """Stands for the ID of what it creates in the paths and bodies of later steps."""
+    """Placeholder for the created object's ID in the paths and bodies of later steps."""
     timeout: float | None = None
-    """Seconds that the engine may take for it, where that is more than usual."""
+    """Timeout in seconds, if longer than the default."""
     id_file: str = ""
     """A new file on this machine that gets the ID of what it creates (``--cidfile``)."""
     effects: tuple[PredictedEffect, ...] = field(default=(), compare=False)
@@ -86,12 +86,12 @@ class ApiCall:
 
     @property
     def is_pull(self) -> bool:
-        """True where the engine answers line by line for as long as it takes: it is sent by ``run/progress.py``."""
+        """True for an image pull, whose streamed response is handled by ``run/progress.py``."""
         return self.method == "POST" and self.path.startswith("/images/create?")
 
     @property
     def reads(self) -> bool:
-        """True for look-ups."""
+        """True for lookups."""
         return self.method == "GET"
 
     def as_json(self) -> dict[str, Json]:
@@ -101,11 +101,11 @@ class ApiCall:
 
 
 class WriteResult(StrEnum):
-    """Result of looking for the effect of a write."""
+    """The result of checking for a write's effect."""
 
     DONE = "done"
     NOT_YET = "not yet"
-    """Nothing is changed so far; the engine may still be at it."""
+    """No effect so far; the engine may still be working on it."""
     UNSURE = "unsure"
 
 
@@ -122,18 +122,18 @@ class SpecChange:
     """Its spec."""
     after: Json
     manual_changes: frozenset[tuple[str, ...]] = frozenset()
-    """Values of ``before`` that are not as the last deploy of the stack left them."""
+    """Paths of the values in ``before`` that were changed since the stack's last deploy."""
     previous: Json = field(default=None, compare=False, repr=False)
     """The spec before ``before``, which a rollback restores whatever is sent."""
 
     @property
     def base_path(self) -> str:
-        """Path of the object."""
+        """API path of the object."""
         return "/swarm" if self.kind == "swarm" else f"/{self.kind}s/{segment(self.id)}"
 
     @property
     def path(self) -> str:
-        """Path that reads it."""
+        """API path for inspecting the object."""
         return f"{self.base_path}{query(insertDefaults='false') if self.kind == 'service' else ''}"
 
     def result_of(self, write: ApiCall) -> Json:
@@ -143,17 +143,17 @@ class SpecChange:
 
 @dataclass(frozen=True, slots=True)
 class Compiled:
-    """A request with all that was looked up for it: exactly what the docker CLI would ask and send."""
+    """A request with its lookups resolved: exactly the API calls that the docker CLI would make."""
 
     request: Request
     steps: tuple[ApiCall, ...]
-    """Look-ups and writes in the order in which the CLI makes them."""
+    """Lookups and writes, in the CLI's order."""
     warnings: tuple[str, ...] = ()
-    """Warnings that the CLI prints, or swallows."""
+    """Warnings that the CLI prints or suppresses."""
     targets: tuple[SpecChange, ...] = ()
     """Specs that are replaced, in the order of their writes."""
     unchanged: tuple[str, ...] = ()
-    """IDs of services that need no write. They have to converge all the same."""
+    """IDs of services that need no write but must still converge."""
     ignored: tuple[str, ...] = ()
     """Existing objects to which Docker does not apply the requested settings: ``network shop_back``."""
 
@@ -177,7 +177,7 @@ class Compiled:
         return tuple(effect for step in self.steps for effect in step.effects)
 
     def with_ids(self, created_ids: Mapping[str, str]) -> Compiled:
-        """The same with the IDs of objects made meanwhile in place of ``awaited_id``."""
+        """Returns a copy with ``awaited_id`` placeholders replaced by the IDs of the created objects."""
 
         def substitute(value: Json) -> Json:
             if isinstance(value, dict):
@@ -193,7 +193,7 @@ class Compiled:
 
 
 class Recorder:
-    """Notes the calls that a command makes: look-ups are made at once, writes are left for later."""
+    """Records the calls of a command. Lookups run immediately; writes are deferred."""
 
     def __init__(self, lookup: Lookup) -> None:
         self._lookup = lookup
@@ -204,13 +204,12 @@ class Recorder:
         self._targets: list[SpecChange] = []
 
     def compiled(self, request: Request) -> Compiled:
-        """Returns all that was noted for a request."""
+        """Returns everything recorded for a request."""
         steps, warnings, targets = tuple(self.steps), tuple(self.warnings), tuple(self._targets)
         return Compiled(request, steps, warnings, targets, tuple(self.unchanged), tuple(self.ignored))
 
     @property
     def api_version(self) -> str:
-        """The engine's."""
         return self._lookup.api_version
 
     async def get(
@@ -230,7 +229,7 @@ class Recorder:
         return response or []
 
     async def fetch(self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None) -> Any:
-        """Looks up anything. Raises ``backends.errors``."""
+        """Looks up a value of any type. Raises ``backends.errors``."""
         self.steps.append(ApiCall("GET", path, None, dict(headers or {})))
         response = await self._lookup.call("GET", path, headers=headers or None, timeout=timeout)
         if isinstance(response, str):
@@ -251,17 +250,17 @@ class Recorder:
         timeout: float | None = None,
         id_file: str = "",
     ) -> None:
-        """Notes a write; it is sent when all is known."""
+        """Records a write to be sent later."""
         self.steps.append(
             ApiCall(method, path, body, dict(headers or {}), missing_ok, id_placeholder, timeout, id_file)
         )
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
-        """Notes the values that the last write replaces, for the plan and the way back."""
+        """Records the values that the last write replaces, for the plan and its undo."""
         self._targets.append(SpecChange(kind, id, name, 0, before, after))
 
     async def peek(self, path: str) -> dict[str, Any]:
-        """Looks up what the docker CLI would not, for the plan alone. Raises ``backends.errors``."""
+        """Performs an unrecorded lookup that only the plan needs. Raises ``backends.errors``."""
         return as_object(await self._lookup.call("GET", path))
 
     def update(
@@ -274,7 +273,7 @@ class Recorder:
         headers: Mapping[str, str] | None = None,
         manual_changes: frozenset[tuple[str, ...]] = frozenset(),
     ) -> None:
-        """Notes the write that replaces the spec of an object, as it was ``found``."""
+        """Records the write that replaces the spec of the ``inspected`` object."""
         id, version = str(inspected.get("ID", "")), int(nested(inspected, "Version", "Index") or 0)
         target = SpecChange(
             kind, id, name, version, inspected.get("Spec") or {}, after, manual_changes, inspected.get("PreviousSpec")
@@ -283,8 +282,11 @@ class Recorder:
         self._targets.append(target)
 
     async def validate_update(self, kind: str, id: str, after: Spec) -> str:
-        """The engine's words against an update, empty where it has none. Nothing has version 0: the engine checks such
-        an update whole, and does not do it. Raises ``backends.errors`` where it does not answer."""
+        """Returns the engine's validation error for an update; empty if it is valid.
+
+        No object has version 0, so the engine fully validates such an update without applying it. Raises
+        ``backends.errors`` if the engine does not respond.
+        """
         path = f"/{kind}s/{segment(id)}/update{query(version='0')}"
         try:
             await self._lookup.call("POST", path, body=after)
@@ -299,18 +301,18 @@ def _unexpected_response(path: str, response: Any) -> BadResponse:
 
 
 def awaited_id(noun: str, name: str) -> str:
-    """Stands for the ID of an object that a change creates before the one that needs it."""
+    """Returns a placeholder for the ID of an object that an earlier change creates."""
     return f"(ID of the new {noun} {name})"
 
 
 def segment(text: str) -> str:
-    """A name as one segment of a path. Dots alone would lead elsewhere."""
+    """Quotes a name as one URL path segment. ``.`` and ``..`` are escaped to prevent traversal."""
     quoted = quote(text, safe=":@!$&'()*+,;=~")
     return quoted.replace(".", "%2E") if quoted in (".", "..") else quoted
 
 
 def image_segments(name: str) -> str:
-    """The reference of an image in a path, where its slashes stay."""
+    """Quotes an image reference for a URL path, keeping its slashes."""
     return "/".join(map(segment, filter(None, name.split("/"))))
 
 
@@ -321,7 +323,7 @@ def inspect_path(collection: str, name: str) -> str:
 
 
 def name_segment(kind: str, name: str) -> str:
-    """The segment of an object's name or ID. Raises ``BadCommand`` for none at all, in the CLI's words."""
+    """Quotes an object's name or ID. Raises ``BadCommand``, worded as in the CLI, if it is empty."""
     if not name.strip():
         raise refuse(f"invalid {kind} name or ID: value is empty", kind.upper(), f"the name of a {kind}")
     return segment(name)
@@ -339,7 +341,7 @@ def filters(**values: Mapping[str, Any] | list[str]) -> str:
 
 
 def removes(collection: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Makes the function that notes one ``DELETE`` for each name."""
+    """Returns a compile function that records one ``DELETE`` per name."""
 
     async def compile(request: ManyNamed, recorder: Recorder, env: CommandEnvironment) -> None:
         tail = "?force=1" if request.options.flag("force") else ""

@@ -1,4 +1,4 @@
-"""A docker command that changes something, declared once: how it is read, checked, planned, sent, watched and told."""
+"""Declares a docker change command: how it is parsed, checked, planned, sent, watched and reported."""
 
 from __future__ import annotations
 
@@ -30,18 +30,18 @@ SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
     }
     | {"pull": ("image", "pull"), "rmi": ("image", "rm"), "tag": ("image", "tag")}
 )
-"""Commands that docker also takes without their noun: ``docker stop``."""
+"""Commands that docker also accepts without their noun: ``docker stop``."""
 
 
 @dataclass(frozen=True, slots=True)
 class CheckContext:
-    """Context of a check, beside the snapshot."""
+    """What a check needs besides the snapshot."""
 
     env: CommandEnvironment
     routes: Sequence[SubnetRoute] = ()
-    """Routes of all nodes that could be asked."""
+    """Routes of all reachable nodes."""
     before: dict[str, Any] | None = None
-    """The service's spec where it is updated."""
+    """The service's spec, for an update."""
     after: dict[str, Any] | None = None
 
 
@@ -53,57 +53,64 @@ class Verb(Generic[R]):
     name: str
     """``service create``."""
     compile: Callable[[R, Recorder, CommandEnvironment], Awaitable[None]]
-    """Looks up and notes exactly what the docker CLI would send. Raises ``BadCommand`` and ``backends.errors``."""
+    """Records exactly the calls that the docker CLI would make. Raises ``BadCommand`` and ``backends.errors``."""
     plan: Callable[[R, Snapshot, Compiled | None], PlanSummary]
-    """Tells its part of the plan. ``Compiled`` is missing in a preview."""
+    """Returns the plan's summary. ``Compiled`` is ``None`` in a preview."""
     arguments: str = ""
     """The CLI's usage: ``IMAGE [COMMAND] [ARG...]``."""
     sources: tuple[Source, ...] = ()
-    """Kinds of the arguments, for completion and for binding names to IDs; the last one holds for all that follow."""
+    """Kinds of the arguments, for completion and for binding names to IDs.
+
+    The last applies to all further arguments.
+    """
     suits: Callable[[str, tuple[str, ...], Snapshot], bool] = lambda *_: True
-    """Lets completion offer an object after the arguments given so far: only workers to ``node promote``."""
+    """Filters completion candidates, given the arguments so far: only workers for ``node promote``."""
     check: Callable[[R, Snapshot, CheckContext], Iterable[Diagnostic]] = lambda *_: ()
     """Finds what would go wrong."""
     undo: Callable[[R, Compiled, Snapshot], Undo] = lambda *_: Undo()
-    """Makes the request that takes it back, by the values that were read for it."""
+    """Builds the request that reverts it, from the values that were read while compiling."""
     needs: frozenset[Kind] = frozenset()
-    """Kinds that are listed anew for the plan, beside those of the arguments. Of a service, only its own tasks."""
+    """Kinds that are listed again for the plan, besides those of the arguments. For a service, only its own tasks."""
     complete: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
     """Adds what the plan needs beyond the line and the listings. Raises ``BadCommand`` and ``backends.errors``."""
     steps: Callable[[R, Snapshot], tuple[ApiCall, ...]] | None = None
     """Replaces what the CLI would send, where that does less than the plan says."""
     is_watched: Callable[[R], bool] = lambda _: False
-    """True where the swarm works on it after the engine has taken it, so that it is watched."""
+    """Whether the swarm keeps working on it after accepting it, so that it has to be watched."""
     after: Callable[[R, Snapshot], Snapshot] = lambda _, snapshot: snapshot
     """The snapshot as it will be once it is done, for changes that are planned together with it."""
     done: str | Callable[[R, Compiled], str] = "done"
-    """The outcome behind the object's name: ``removed``."""
+    """The outcome text after the object's name: ``removed``."""
     prints: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
-    """Fetches what the CLI prints afterwards, by name: tokens, keys. Gets the engine's answers."""
+    """Fetches what the CLI prints afterwards (tokens, keys), by name. Receives the engine's responses."""
     remember: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None
-    """Keeps what the next plan has to know of it."""
+    """Stores state that the next plan needs."""
     stays: Callable[[Sequence[Any], Lookup], Awaitable[str]] | None = None
-    """Says what is left where only the first writes were done. Gets the engine's answers."""
+    """Describes what is left behind if only the first writes succeeded. Receives the engine's responses."""
     probe: Callable[[ApiCall, Lookup], Awaitable[WriteResult]] | None = None
-    """Looks whether a write was made whose answer was lost. Without it, what the write creates, replaces or removes is
-    looked for."""
+    """Checks whether a write with a lost response was applied.
+
+    The default checks the object that the write creates, replaces or removes.
+    """
     is_local: Callable[[R, Snapshot], bool] = lambda *_: False
-    """True where it changes objects of one engine: on another node the same line means something else."""
+    """Whether it changes node-local objects, so that the same command means something else on another node."""
     node: Callable[[R, Snapshot], str | None] | None = None
-    """The ID of the node whose engine has its objects; ``None`` where they are not known. Raises ``BadCommand`` where
-    several may be meant."""
+    """Returns the ID of the node that has its objects; ``None`` if unknown. Raises ``BadCommand`` if ambiguous."""
     alone: bool = False
-    """True where its plan stands on its own node; else networks and containers of all nodes are asked for, where the
-    change is not made on the engine that we are connected to."""
+    """True if its plan needs only its own node.
+
+    Otherwise the networks and containers of all nodes are queried when the change targets an engine other than the
+    connected one.
+    """
     milder: Callable[[R], tuple[str, Request] | None] = lambda _: None
-    """A request that may do as well at a lower price, and its name: ``pause`` instead of a drain."""
+    """A less disruptive alternative and its name: ``pause`` instead of a drain."""
     interspersed: bool = True
-    """True where flags may follow arguments."""
+    """True if flags may follow arguments."""
     since: str = ""
-    """API version that brings the command."""
+    """API version that introduced the command."""
 
     def is_node_local(self, request: R, snapshot: Snapshot) -> bool:
-        """Tells whether a request changes things that only one node has."""
+        """Whether a request changes objects that exist on only one node."""
         return self.alone or self.is_local(request, snapshot)
 
     @property
@@ -113,7 +120,7 @@ class Verb(Generic[R]):
 
     @property
     def short_name(self) -> str:
-        """Its words as people type them: ``stop`` instead of ``container stop``."""
+        """The name as usually typed: ``stop`` instead of ``container stop``."""
         return next((short for short, words in SHORT.items() if words == self.words), self.name)
 
     @property
@@ -123,12 +130,11 @@ class Verb(Generic[R]):
 
     @property
     def min_args(self) -> int:
-        """The fewest arguments."""
         return sum(not word.startswith("[") for word in self.arguments.split())
 
     @property
     def max_args(self) -> int | None:
-        """The most arguments; ``None`` is any number."""
+        """``None`` means unlimited."""
         return None if "..." in self.arguments else len(self.arguments.split())
 
     @property
@@ -137,7 +143,7 @@ class Verb(Generic[R]):
         return " ".join(filter(None, ("docker", self.short_name, "[OPTIONS]" if self.table else "", self.arguments)))
 
     def count_error(self, count: int) -> FlagError | None:
-        """The CLI's words for too few or too many arguments."""
+        """Returns the CLI's error for too few or too many arguments."""
         if self.min_args <= count and (self.max_args is None or count <= self.max_args):
             return None
         command = f"docker: 'docker {self.short_name}'"

@@ -28,12 +28,12 @@ NOUNS: Mapping[str, str] = MappingProxyType(
         "stack": "stack",
     }
 )
-"""First words of docker commands, each with the folder that declares its verbs."""
+"""First words of docker commands, each with the package that declares its verbs."""
 
 
 @cache
 def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
-    """Verbs of a noun by their second word, the CLI's other words for them included. Empty for an unknown noun."""
+    """Returns a noun's verbs by subcommand name, including the CLI's aliases. Empty for an unknown noun."""
     if noun not in NOUNS:
         return MappingProxyType({})
     declared: Sequence[AnyVerb] = import_module(f"backends.change.{NOUNS[noun]}.verbs").VERBS
@@ -54,7 +54,7 @@ def verb_for(request: type[Request]) -> AnyVerb:
 
 
 def verb_of(request: Request) -> AnyVerb:
-    """The verb of a request; of several the first one's."""
+    """Returns a request's verb; for ``Several``, that of its first part."""
     while isinstance(request, Several):
         request = request.parts[0]
     return verb_for(type(request))

@@ -1,1 +1,1 @@
-"""Examines the networking of a whole swarm: measures the ways between its nodes, and judges all that was read."""
+"""Diagnoses the networking of a whole swarm: tests connectivity between nodes and evaluates their state."""

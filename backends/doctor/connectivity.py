@@ -1,4 +1,4 @@
-"""Faults between nodes, from what became of the packets that were sent from each to each."""
+"""Faults between nodes, derived from test packets sent between every pair."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from backends.model import Network
 from backends.quoting import command_line
 from backends.state.wording import listing
 
-#: Node that packets leave, and node that they are for.
+#: Source node and target node.
 Pair = tuple[str, str]
 _RESULT_LABELS = {"lost": "sent, but not arrived", "filtered": "arrived, but stopped by the packet filter there"}
 
 
 def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]:
-    """Finds ports that are closed between nodes, and overlays that carry nothing, or no full packets."""
+    """Finds blocked ports between nodes, and overlays that drop all packets or full-size ones."""
     lost: dict[Pair, dict[str, str]] = {}
     pairs = {check[:2] for check in measured.port_checks}
     works = {(a, b, id) for (a, b, id), pings in measured.pings.items() if any(one.result == "ok" for one in pings)}
@@ -28,7 +28,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
     encrypted = {path[:2] for path in works if view.snapshot.networks[path[2]].encrypted}
     data = f"{view.data_port} udp"
     for (a, b, port), result in measured.port_checks.items():
-        # An overlay that works may use other addresses than the swarm's own.
+        # A working overlay may use a data path address other than the advertised one.
         if result != "ok" and not (port == data and (a, b) in plain) and not (port == ESP and (a, b) in encrypted):
             lost.setdefault((a, b), {})[port] = result
     cut = {
@@ -45,7 +45,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Joins pairs of one cause: yields source and target, one of them empty where all others have it, too."""
+    """Groups pairs with a common cause; yields an empty source or target if all other nodes are affected."""
     rest, all_pairs = set(bad), set(pairs)
     if len(all_pairs) > 2 and all_pairs <= rest:
         yield "", "", sorted(rest)
@@ -68,14 +68,14 @@ def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
 
 
 def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
-    """Names both ends, or the one node that has it with all others."""
+    """Names both ends, or the single node that has the fault with all others."""
     if source and target:
         return FaultLocation("", view.name(source), view.name(target))
     return FaultLocation(view.name(source or target) if source or target else "")
 
 
 def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, target: str) -> NetworkFault:
-    """Returns the fault of nodes between which no port is open."""
+    """Returns the fault for nodes with no open port between them."""
     a, b = _names(view, source, target)
     address = view.address(target)
     reachable = any(result == "ok" for (_, to, _), result in measured.port_checks.items() if to == target)
@@ -104,7 +104,7 @@ def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, 
 def _blocked_port_fault(
     view: NetworkState, port: str, source: str, target: str, lost: list[dict[str, str]]
 ) -> NetworkFault:
-    """Returns the fault of a port that is closed on the way from one node to another."""
+    """Returns the fault for a port that is blocked between two nodes."""
     a, b = _names(view, source, target)
     number, _, protocol = port.partition(" ")
     ports = {port: lost[0][port]}
@@ -133,8 +133,10 @@ def _blocked_port_fault(
 
 
 def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
-    """Returns the commands that take away the rules that stop ports on their target, else those that let them in. What
-    is stopped on the way no command on a node mends."""
+    """Returns commands that delete the rules blocking the ports on the target, or else allow the ports.
+
+    No command on a node can fix packets that are dropped in transit.
+    """
     node, address = view.nodes.get(target), view.address(source) if source else ""
     return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
 
@@ -142,7 +144,7 @@ def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[s
 def _overlay_faults(
     view: NetworkState, measured: Measurements, reported: set[frozenset[str]], lost: dict[Pair, dict[str, str]]
 ) -> Iterator[NetworkFault]:
-    """Judges packets that were sent through overlays where the ports between the nodes are open."""
+    """Evaluates pings through overlays between nodes whose ports are open."""
     small: dict[FaultCause, set[Pair]] = {FaultCause.VXLAN_BLOCKED: set(), FaultCause.ENCRYPTION: set()}
     large: set[Pair] = set()
     for (a, b, id), pings in measured.pings.items():
@@ -165,7 +167,7 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Joins pairs whose answers were lost, which does not tell the direction."""
+    """Groups pairs that lost ping replies, where the direction of the loss is unknown."""
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()
     for source, target, within in grouped(both, pairs | both):
@@ -175,7 +177,7 @@ def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str,
 
 
 def _stale_entry_faults(view: NetworkState, network: Network, a: str, b: str) -> tuple[NetworkFault, ...]:
-    """Finds out whether one of them does not know where the other's load balancer is."""
+    """Checks whether either node has wrong entries for the other's load balancer."""
     directions: tuple[Pair, Pair] = ((a, b), (b, a))
     readable = [(one, other) for one, other in directions if (one, network.id) in view.overlays]
     return tuple(
@@ -219,7 +221,7 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
 def _mtu_fault(
     view: NetworkState, measured: Measurements, source: str, target: str, within: list[Pair]
 ) -> NetworkFault:
-    """Returns the fault of a way on which full packets are lost; names the card that is set smaller than the others."""
+    """Returns the fault for a path that drops full-size packets, naming the interface with the smallest MTU."""
     a, b = _names(view, source, target)
     bad = [
         pings
@@ -253,7 +255,7 @@ def _mtu_fault(
 
 
 def _swarm_interface(view: NetworkState, node_id: str) -> tuple[str, int] | None:
-    """Returns the name and MTU of the card through which a node reaches the others."""
+    """Returns the name and MTU of the interface through which a node reaches the others."""
     address, node = view.address(node_id), view.nodes.get(node_id)
     for link in node.interfaces if node is not None else ():
         if any(text.partition("/")[0] == address for text in link.addresses):

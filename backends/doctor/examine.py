@@ -1,4 +1,4 @@
-"""One examination of a swarm: reads, measures, looks twice at what is wrong, and tells it worst first."""
+"""One doctor run: reads state, tests connectivity, rechecks faults and reports the most severe first."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.faults.view import NetworkState, read
 from backends.inside.probes import NodeAccess
 from backends.model import Trouble
 
-#: Causes that hinder something, but not everything that is on the way.
+#: Causes that affect only some traffic.
 _MINOR = frozenset(
     {
         FaultCause.NO_COMMON_NETWORK,
@@ -27,15 +27,15 @@ _MINOR = frozenset(
         FaultCause.KERNEL_MODULE,
     }
 )
-#: Seconds between two looks.
+#: Seconds before the recheck.
 _RECHECK_DELAY = 1.5
-#: Causes that the Overview has without an examination.
+#: Causes that the Overview shows without a doctor run.
 _SHOWN_IN_OVERVIEW = frozenset({FaultCause.NODE_DOWN, FaultCause.NO_ADDRESSES})
-#: Causes that no passing state looks like.
+#: Causes that cannot be transient, and so need no recheck.
 _PERSISTENT = frozenset(
     {FaultCause.KERNEL_MODULE, FaultCause.NODE_DOWN, FaultCause.NO_COMMON_NETWORK, FaultCause.SUBNET_OVERLAP}
 )
-#: Causes that make names wrong on the nodes that have them.
+#: Causes that also break service discovery on the affected nodes.
 _BREAKS_DISCOVERY = frozenset(
     {
         FaultCause.GOSSIP_BLOCKED,
@@ -45,7 +45,7 @@ _BREAKS_DISCOVERY = frozenset(
         FaultCause.NODE_DOWN,
     }
 )
-#: Causes that follow where the engine of a node is gone.
+#: Causes that are side effects of a node's engine being down.
 _SIDE_EFFECTS = frozenset(
     {
         FaultCause.STALE_FORWARDING,
@@ -57,7 +57,7 @@ _SIDE_EFFECTS = frozenset(
         FaultCause.GOSSIP_BLOCKED,
     }
 )
-#: What is good where none of its causes was found, by what has to be known for that.
+#: Checks, grouped by the data they need; a check passes if none of its causes was found.
 _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
     "ways": (
         (
@@ -107,34 +107,36 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
 
 @dataclass(frozen=True, slots=True)
 class DoctorReport:
-    """What one examination found."""
+    """Result of one doctor run."""
 
     faults: tuple[NetworkFault, ...] = ()
-    """Worst first."""
+    """Most severe first."""
     passed: tuple[str, ...] = ()
     nodes: Mapping[str, NodeAccess] = field(default_factory=dict)
-    """All nodes by name: how each was entered, or why not."""
+    """All nodes by name, with how each was accessed or why it could not be."""
     port_checks: Mapping[PortCheck, str] = field(default_factory=dict)
-    """Result by the names of both nodes and the port, as ``Tried`` has it."""
+    """Results by both node names and the port, as in ``Measurements``."""
     manager_problem: str = ""
-    """Why the other nodes and the services are not known."""
+    """Why the other nodes and the services are unknown."""
     at: float = 0.0
     seconds: float = 0.0
 
 
 def is_minor(fault: NetworkFault) -> bool:
-    """Tells whether it is a warning rather than an error."""
+    """Returns whether a fault is a warning rather than an error."""
     return fault.cause in _MINOR
 
 
 async def examine(cluster: Cluster) -> DoctorReport:
-    """Examines all nodes and overlays. The kinds node, service, task and network have to be listed. Never raises
-    ``BackendError``."""
+    """Checks all nodes and overlays.
+
+    Nodes, services, tasks and networks must already be listed. Never raises ``BackendError``.
+    """
     started, at = time.monotonic(), time.time()
     view, measured = await _collect(cluster, ())
     faults = _faults(view, measured)
     if any(fault.cause not in _PERSISTENT for fault in faults):
-        # A task that comes or goes looks like a fault for a moment.
+        # A starting or stopping task briefly looks like a fault.
         await asyncio.sleep(_RECHECK_DELAY)
         pairs = {frozenset(path[:2]) for path in measured.pings}
         view, measured = await _collect(cluster, pairs)
@@ -168,7 +170,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
 
 
 def _passed_checks(view: NetworkState, measured: Measurements, causes: set[FaultCause]) -> Iterator[str]:
-    """Yields what was looked at and found well."""
+    """Yields the names of the checks that ran and passed."""
     available = {
         "ways": measured.port_checks,
         "pings": measured.pings,
@@ -190,7 +192,7 @@ async def _collect(cluster: Cluster, pairs: Collection[frozenset[str]]) -> tuple
 
 
 def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault]:
-    """Returns all faults, without those that another one explains."""
+    """Returns all faults except those explained by another fault."""
     connectivity_faults = list(connectivity.faults(view, measurements))
     ends = {frozenset((one.where.source, one.where.target)) for one in connectivity_faults if one.where.source}
     nodes = {one.where.node for one in connectivity_faults if not one.where.source and one.cause in _BREAKS_DISCOVERY}

@@ -1,4 +1,4 @@
-"""Earlier examinations, kept on this machine for each swarm: they tell what is new."""
+"""Earlier doctor runs, stored locally per swarm to show which findings are new."""
 
 from __future__ import annotations
 
@@ -11,37 +11,36 @@ from backends import folders
 from backends.doctor.examine import DoctorReport
 from backends.model import Snapshot, Value
 
-#: Examinations that are kept of each swarm.
+#: Runs stored per swarm.
 _MAX_RUNS = 30
 
 
 class Run(Value, frozen=True, kw_only=True):
-    """Examination in brief."""
+    """Summary of a doctor run."""
 
     at: float
     findings: tuple[str, ...] = ()
-    """Sentences."""
+    """Messages of the faults."""
 
 
 def load_runs(path: Path | None, snapshot: Snapshot) -> tuple[Run, ...]:
-    """Returns the kept examinations of a swarm, the newest first; none where the file cannot be read."""
+    """Returns the stored runs of a swarm, newest first; empty if the file cannot be read."""
     return tuple(_read(path).get(_swarm(snapshot), ()))
 
 
 def save_run(path: Path, snapshot: Snapshot, report: DoctorReport) -> None:
-    """Adds an examination to the file. Raises ``OSError``."""
+    """Adds a run to the file. Raises ``OSError``."""
     runs, swarm = _read(path), _swarm(snapshot)
     runs[swarm] = [summarize(report), *runs.get(swarm, ())][:_MAX_RUNS]
     folders.write_private(path, msgspec.json.encode(runs).decode())
 
 
 def summarize(report: DoctorReport) -> Run:
-    """Returns what is kept of an examination."""
     return Run(at=report.at, findings=tuple(fault.message for fault in report.faults))
 
 
 def _swarm(snapshot: Snapshot) -> str:
-    """Returns the ID of the swarm, of a plain engine its own."""
+    """Returns the swarm's ID, or the engine's ID for a standalone engine."""
     engine = snapshot.engine
     return (engine.swarm.cluster_id or engine.id) if engine is not None else ""
 
@@ -54,7 +53,7 @@ def _read(path: Path | None) -> dict[str, list[Run]]:
 
 
 def first_seen(message: str, runs: Sequence[Run]) -> float | None:
-    """Returns since when a finding was there in every examination; ``None`` for one that the last did not have."""
+    """Returns since when a finding has been in every run; ``None`` if the latest run did not have it."""
     since = None
     for run in runs:
         if message not in run.findings:

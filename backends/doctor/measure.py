@@ -1,4 +1,4 @@
-"""Tries the ways between all nodes at the same time: their ports, their overlays, and the names in containers."""
+"""Tests connectivity between all nodes concurrently: ports, overlays, and DNS in containers."""
 
 from __future__ import annotations
 
@@ -17,34 +17,35 @@ from backends.model import Network, Service
 from backends.state.relations import relations
 
 _Response = TypeVar("_Found")
-#: Seconds that packets and connections may take, and an answer at most.
+#: Timeouts in seconds: for packets and connections, and for a node's response.
 _PACKET_TIMEOUT, _REQUEST_TIMEOUT = 1.2, 5.0
-#: Bytes of a small packet, headers included.
+#: Size of a small packet in bytes, including headers.
 SMALL = 100
-#: By how much packets are smaller than full ones where it is looked for what passes.
+#: Bytes subtracted from the full size when searching for the path MTU.
 _STEPS = (8, 20, 40, 50, 80, 100, 150, 250, 450)
-#: Way of encrypted packets, which have no port.
+#: Used in place of a port for encrypted packets, which have none.
 ESP = "ESP"
-#: Node that packets leave, node that they are for, and port: ``7946 tcp``, or ``ESP``.
+#: Source node, target node and port: ``7946 tcp`` or ``ESP``.
 PortCheck = tuple[str, str, str]
 
 
 @dataclass(frozen=True, slots=True)
 class Measurements:
-    """What became of all that was sent; what could not be sent is missing."""
+    """Results of all test packets; those that could not be sent are omitted."""
 
     port_checks: Mapping[PortCheck, str] = field(default_factory=dict)
-    """``ok``, ``lost``, ``filtered`` where it reached the other node's card but not its programs, or words of the
-    kernel."""
+    """``ok``, ``lost``, ``filtered`` (reached the target's interface but not its sockets), or a kernel error."""
     pings: Mapping[tuple[str, str, str], tuple[responses.PingResult, ...]] = field(default_factory=dict)
-    """Packets through an overlay, by both nodes and its ID."""
+    """Pings through an overlay, by both node IDs and the network ID."""
     names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
-    """Answers that a task's resolver gave, by the IDs of its node and of the task."""
+    """DNS answers from a task's resolver, by node ID and task ID."""
 
 
 async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
-    """Tries everything between the nodes of a view; with ``pairs`` what packets still pass there, too. Never raises
-    ``BackendError``."""
+    """Runs all tests between the nodes of a view, and searches for the path MTU between ``pairs``.
+
+    Never raises ``BackendError``.
+    """
     port_checks, pings, names = await asyncio.gather(
         ports_between(cluster, view, retry=bool(pairs)), _overlays(cluster, view, pairs), _names(cluster, view)
     )
@@ -52,7 +53,7 @@ async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozen
 
 
 async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, **values: object) -> _Response | None:
-    """Returns what a node answers; nothing where it does not in time."""
+    """Returns a node's response, or ``None`` on timeout."""
     try:
         async with asyncio.timeout(_REQUEST_TIMEOUT):
             return await cluster.inside.request(node, kind, do, **values)
@@ -61,7 +62,7 @@ async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, 
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
-    """Sends a marked packet each way while all listen, and connects to the ports that programs have."""
+    """Sends marked packets between all nodes while each captures, and connects to the swarm's TCP ports."""
     ready = [one.id for one in view.snapshot.nodes.values() if one.state == "ready"]
     ends = {id: a for id in ready if (a := view.address(id)) and ":" not in a}
     probed = [id for id in ends if id in view.nodes]
@@ -115,7 +116,7 @@ def _tcp_ports(view: NetworkState, node_id: str) -> tuple[int, ...]:
 
 
 def endpoint(view: NetworkState, node_id: str, network: Network) -> tuple[str, int]:
-    """Returns the address that a node's own load balancer has on a network, with its MTU; nothing where it has none."""
+    """Returns the address and MTU of a node's load balancer on a network; empty if it has none."""
     balancer = view.balancers.get((node_id, network.id))
     subnets = [ip_network(text, strict=False) for text in network.subnets]
     for link in balancer.interfaces if balancer is not None else ():
@@ -131,8 +132,10 @@ def endpoint(view: NetworkState, node_id: str, network: Network) -> tuple[str, i
 
 
 def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
-    """Returns nodes by address that each node tries on each overlay: every pair once for each kind of overlay, since
-    encryption and size make the difference."""
+    """Returns the nodes, by address, that each node pings on each overlay.
+
+    Every pair is tested once per combination of encryption and MTU, since only those affect the result.
+    """
     seen: set[tuple[str, str, bool, int]] = set()
     targets: dict[tuple[str, str], dict[str, str]] = {}
     overlays = [one for one in view.snapshot.networks.values() if one.driver == "overlay" and one.subnets]
@@ -150,7 +153,7 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
 async def _overlays(
     cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
-    """Sends small and full packets from load balancer to load balancer."""
+    """Sends small and full-size pings between load balancers."""
 
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:
         full = endpoint(view, node, network)[1]
@@ -175,13 +178,13 @@ async def _overlays(
 
 
 def expected(view: NetworkState, network: Network) -> dict[str, Service]:
-    """Returns the services whose names a network's containers have to find: those with settled tasks on it."""
+    """Returns the services that must resolve on a network: those with settled tasks on it."""
     services = view.snapshot.services
     return {s.name: s for task, _ in view.settled(network) if (s := services.get(task.service_id)) is not None}
 
 
 async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
-    """Asks the resolver of a task per node and network for all services there."""
+    """Resolves all services of each network from one task per node."""
     queries: dict[tuple[str, str], set[str]] = {}
     at: dict[tuple[str, str], str] = {}
     for network in view.snapshot.networks.values():
@@ -204,7 +207,6 @@ async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], 
 
 
 def is_in(address: str, network: Network) -> bool:
-    """Tells whether an address belongs to a network."""
     return any(ip_address(address) in ip_network(text, strict=False) for text in network.subnets)
 
 
@@ -221,7 +223,7 @@ def service_of(view: NetworkState, address: str, network: Network) -> Service | 
         if any(one.address.partition("/")[0] == address for one in service.virtual_ips):
             return service
     for task in relations(view.snapshot).tasks_in(network.id):
-        # One that has just begun counts, too.
+        # Tasks that are still starting count too.
         if not task.is_over and any(address == text.partition("/")[0] for n in task.networks for text in n.addresses):
             return view.snapshot.services.get(task.service_id)
     return None

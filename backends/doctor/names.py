@@ -1,4 +1,4 @@
-"""Faults of names: what resolvers answer beside what the swarm says, and names that no network leads to."""
+"""DNS faults: answers that differ from the swarm's state, and references to services with no shared network."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from backends.traffic.unused import is_up
 
-#: Causes that end when the tasks are made anew.
+#: Causes that are fixed by recreating the tasks.
 _FIXED_BY_REDEPLOY = frozenset({FaultCause.DNS_BROKEN, FaultCause.NAME_NOT_FOUND, FaultCause.STALE_ENDPOINT})
 
 
 def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]:
-    """Finds names that are not found, or lead to strangers, each once for all nodes where it is so."""
+    """Finds names that do not resolve or resolve to the wrong address; one fault covers all affected nodes."""
     affected: dict[tuple[FaultCause, str, str], set[str]] = {}
     for (node, task_id), names in measured.names.items():
         if names and all(one.result in ("silent", "refused") for one in names):
@@ -48,7 +48,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 
 
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
-    """Compares an answer with the tasks and virtual addresses on the networks of the asker."""
+    """Compares a DNS answer with the task and virtual IPs on the client's networks."""
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
     service = next((services[short] for network in networks if short in (services := expected(view, network))), None)
     if service is None or (answer.warning and not answer.addresses):
@@ -68,7 +68,7 @@ def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResu
 
 
 def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds services that surely name one that they share no network with."""
+    """Finds services that definitely refer to a service with which they share no network."""
     index = relations(view.snapshot)
     for caller in view.snapshot.services.values():
         own = {network.id for network in index.networks_of(caller) if not network.ingress}

@@ -1,7 +1,7 @@
-"""Files of containers as tar streams: ``/containers/ID/archive`` works without a shell in the image, and while it is
-stopped.
+"""Container files as tar streams.
 
-Each stream has a connection and a thread of its own, so that memory stays constant and the loop free.
+``/containers/ID/archive`` works without a shell in the image, and on stopped containers. Each stream has its own
+connection and thread, so memory use stays constant and the event loop is not blocked.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from backends.engine.responses import error_message, status_error
 from backends.errors import Disconnected, NotFound
 
 _T = TypeVar("_T")
-#: Seconds without any byte after which a stream is lost; writing a large file to a slow disk takes a while.
+#: Seconds without data after which a stream counts as lost; writing a large file to a slow disk takes a while.
 _IDLE_TIMEOUT = 120.0
 _BUFFER = 1024 * 1024
 #: Bits of Go's ``os.FileMode``.
@@ -53,7 +53,7 @@ class _ArchiveConnection(HTTPConnection):
     def send_head(
         self, method: str, container_id: str, path: str, headers: Mapping[str, str], over_folders: bool = False
     ) -> None:
-        """Sends the head of a request."""
+        """Sends the request line and headers."""
         defaults, query = self._engine.defaults, f"path={quote(path, errors='surrogateescape')}"
         query += "" if over_folders else "&noOverwriteDirNonDir=true"
         self.putrequest(
@@ -67,21 +67,21 @@ class _ArchiveConnection(HTTPConnection):
         self.endheaders()
 
     def checked_response(self) -> HTTPResponse:
-        """Waits for the answer. Raises the engine's refusal."""
+        """Waits for the response. Raises ``BackendError`` for an error status."""
         response = self.getresponse()
         if response.status >= 300:
             raise status_error(response.status, error_message(response.read(_BUFFER)))
         return response
 
     def stop(self) -> None:
-        """Ends the thread that uses it."""
+        """Shuts down the socket, which ends the thread that uses the connection."""
         self.cancelled = True
         with contextlib.suppress(OSError, AttributeError):
             self.sock.shutdown(socket.SHUT_RDWR)
 
 
 class _Chunks(io.RawIOBase):
-    """File whose writes are the chunks of a request's body."""
+    """Writable file that sends each write as one chunk of the request body."""
 
     def __init__(self, sock: socket.socket) -> None:
         self._sock = sock
@@ -99,7 +99,7 @@ class _Chunks(io.RawIOBase):
 
 
 async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
-    """Looks up a path; ``None`` where there is nothing. A link has the path that it leads to."""
+    """Returns a path's metadata, including a symlink's target; ``None`` if the path does not exist."""
 
     def request(connection: _ArchiveConnection) -> PathStat:
         connection.send_head("HEAD", container_id, path, {})
@@ -119,7 +119,7 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
     try:
         return await _in_thread(engine, request)
     except NotFound:
-        # An answer to HEAD has no words: it may be the container that is missing.
+        # A HEAD response has no body, so check whether it is the container that is missing.
         try:
             await engine.call("GET", f"/containers/{segment(container_id)}/json")
         except NotFound as error:
@@ -128,7 +128,7 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
 
 
 async def read(engine: Caller, container_id: str, path: str, consume: Callable[[BinaryIO], _T]) -> _T:
-    """Runs ``take`` on the tar stream of a file or folder, in a thread; what it leaves is not sent."""
+    """Runs ``consume`` on the tar stream of a file or folder, in a thread. What it does not read is not transferred."""
 
     def request(connection: _ArchiveConnection) -> _T:
         connection.send_head("GET", container_id, path, {})
@@ -140,8 +140,10 @@ async def read(engine: Caller, container_id: str, path: str, consume: Callable[[
 async def write(
     engine: Caller, container_id: str, folder: str, produce: Callable[[BinaryIO], None], over_folders: bool
 ) -> None:
-    """Unpacks in a folder of the container what ``give`` writes as a tar stream, in a thread. Only with
-    ``over_folders`` may a file take the place of a folder."""
+    """Extracts the tar stream that ``produce`` writes into a folder of the container, in a thread.
+
+    A file may replace a folder only with ``over_folders``.
+    """
 
     def request(connection: _ArchiveConnection) -> None:
         headers = {"Transfer-Encoding": "chunked", "Content-Type": "application/x-tar"}
@@ -150,7 +152,7 @@ async def write(
             produce(cast(BinaryIO, _Chunks(connection.sock)))
             connection.sock.sendall(b"0\r\n\r\n")
         except (BrokenPipeError, ConnectionResetError):
-            pass  # the engine has refused in the middle of it, and says why
+            pass  # the engine rejected the upload midway; the response says why
         connection.checked_response().read()
 
     await _in_thread(engine, request)

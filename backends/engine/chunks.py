@@ -1,18 +1,18 @@
-"""Byte-level framing of endless answers: HTTP chunks, lines, and Docker's multiplexed frames.
+"""Byte-level framing of streaming responses: HTTP chunks, lines and Docker's multiplexed frames.
 
-Plain state machines without input or output, fed with any pieces, so that many small ones (an engine flushes after
-every log line) cost little.
+These are state machines without I/O. They accept data split at any point and are cheap for many small pieces (the
+engine flushes after every log line).
 """
 
 from __future__ import annotations
 
 from backends.errors import BadResponse
 
-#: Largest plausible size of a chunk: that of the largest frame. Chunks are not buffered.
+#: Largest plausible chunk size: that of the largest frame. Chunks are not buffered.
 _MAX_CHUNK_SIZE = 2**32 + 8
-#: Most bytes of a frame that are buffered. Engines send 32 KiB at most, some log drivers a whole line.
+#: Maximum buffered bytes per frame. Engines send at most 32 KiB; some log drivers send a whole line.
 FRAME_LIMIT = 1024 * 1024
-#: Most bytes of one event, stats sample or progress message.
+#: Maximum size in bytes of one event, stats sample or progress message.
 _JSON_LINE_LIMIT = 16 * 1024 * 1024
 _HEADER = 8
 STDOUT = "stdout"
@@ -25,19 +25,19 @@ class Chunked:
     def __init__(self) -> None:
         self._rest = b""
         self._left = 0
-        """Bytes missing of the current chunk, its closing line break included."""
+        """Bytes remaining in the current chunk, including its trailing CRLF."""
         self.ended = False
-        """True after the last chunk: the sender ended on purpose."""
+        """True after the final chunk: the sender ended the stream cleanly."""
         self.ends: list[int] = []
-        """Ends of chunks in the last result of ``feed``: an engine sends each message of a log as one."""
+        """Chunk end offsets in the last result of ``feed``. The engine sends each log message as one chunk."""
 
     @property
     def left(self) -> int:
-        """Bytes missing of the current chunk; 0 between two."""
+        """Bytes remaining in the current chunk; 0 between chunks."""
         return self._left
 
     def feed(self, data: bytes) -> bytes:
-        """Returns the body bytes in ``data``. Raises ``BadAnswer`` where a chunk has no size."""
+        """Returns the body bytes in ``data``. Raises ``BadResponse`` for a missing or invalid chunk size."""
         parts: list[bytes] = []
         ends: list[int] = []
         position = body_size = 0
@@ -79,14 +79,16 @@ class Chunked:
 
 
 class LineSplitter:
-    """Buffer that joins pieces to whole lines."""
+    """Buffer that joins pieces into complete lines."""
 
     def __init__(self) -> None:
         self._rest = bytearray()
 
     def feed(self, data: bytes) -> bytes:
-        """Returns all whole lines so far with their newlines, or ``b""``; keeps the rest. Raises ``BadAnswer`` for
-        a line that does not end."""
+        """Returns all complete lines so far with their newlines, or ``b""``, and buffers the rest.
+
+        Raises ``BadResponse`` for an overlong line.
+        """
         head, newline, rest = data.rpartition(b"\n")
         if not newline:
             self._rest += data
@@ -99,18 +101,21 @@ class LineSplitter:
 
 
 class Frames:
-    """Demultiplexer of stdout and stderr without a terminal: 8 bytes of header, stream and length, then data (Engine
-    API, "Stream format" of ``POST /containers/{id}/attach``). A frame over ``FRAME_LIMIT`` is returned in pieces; with
-    ``cut_mark``, only its first piece is, followed by that mark."""
+    """Demultiplexes stdout and stderr of a container without a TTY.
+
+    Each frame is an 8-byte header (stream and length) followed by data (Engine API, "Stream format" of ``POST
+    /containers/{id}/attach``). A frame over ``FRAME_LIMIT`` is returned in pieces; with ``cut_mark``, only its first
+    piece is returned, followed by that mark.
+    """
 
     def __init__(self, cut_mark: bytes | None = None) -> None:
         self._cut_mark = cut_mark
         self._rest = b""
         self._stream, self._left = STDOUT, 0
-        """Stream and missing bytes of a frame over the limit."""
+        """Stream and remaining bytes of a frame over the limit."""
 
     def feed(self, data: bytes) -> list[tuple[str, bytes]]:
-        """Returns the whole frames so far. Raises ``BadAnswer`` for a malformed header."""
+        """Returns the complete frames so far. Raises ``BadResponse`` for a malformed header."""
         if self._rest:
             data = self._rest + data
         frames: list[tuple[str, bytes]] = []
@@ -143,6 +148,9 @@ class Frames:
 
 
 def is_multiplexed(first: bytes) -> bool:
-    """Tells whether a log that begins with ``first`` (not empty) is in frames. A plain one begins with a digit, since
-    time stamps are always requested: no need to ask whether the container has a terminal."""
+    """Returns whether a log that starts with the non-empty ``first`` is multiplexed.
+
+    A plain log starts with a digit, because timestamps are always requested, so there is no need to check whether the
+    container has a TTY.
+    """
     return first[0] <= 3

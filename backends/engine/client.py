@@ -1,5 +1,7 @@
-"""Client of one Docker engine over the docker SDK's session. Importing this module imports neither the SDK nor
-requests."""
+"""Client for one Docker engine, using the docker SDK's session.
+
+Importing this module imports neither the SDK nor requests.
+"""
 
 from __future__ import annotations
 
@@ -49,18 +51,18 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 _VERSION = re.compile(r"\A/v\d+\.\d+(?=/)")
-#: Bytes of an answer that is decoded sooner than it is handed to a thread.
+#: Responses up to this many bytes are decoded inline, which is faster than handing them to a thread.
 _MAX_INLINE_BYTES = 32 * 1024
 
 
 def unversioned(path: str) -> str:
-    """Removes the prefix of the API version from a path."""
+    """Removes the API version prefix from a path."""
     return _VERSION.sub("", path)
 
 
 @contextmanager
 def log_request(method: str, path: str) -> Iterator[None]:
-    """Logs one request, which is made in the ``with`` block."""
+    """Logs the outcome and duration of the request made in the ``with`` block."""
     started = time.monotonic()
     outcome = "answered"
     try:
@@ -121,7 +123,7 @@ class SdkEngine:
 
     @functools.cached_property
     def defaults(self) -> RequestDefaults:
-        """Prefix and headers of all requests; read for the first one."""
+        """Path prefix and headers for all requests; loaded on first use."""
         return defaults_for(self.endpoint)
 
     @property
@@ -152,8 +154,7 @@ class SdkEngine:
         return True
 
     async def connect(self) -> None:
-        """Opens the transport and negotiates the API version; again after a loss. Raises ``Unreachable`` and the
-        like."""
+        """Opens or reopens the transport and negotiates the API version. Raises ``Unreachable`` and similar errors."""
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
         path = await self._transport.open()
@@ -215,8 +216,10 @@ class SdkEngine:
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Sends a raw request below the version prefix. Returns several JSON documents as a list, an empty answer as
-        ``None``, other text as it is."""
+        """Sends a raw request; ``path`` excludes the version prefix.
+
+        Returns several JSON documents as a list, an empty body as ``None``, and other text unchanged.
+        """
         limit = timeout or (self._timeouts.read if method in ("GET", "HEAD") else self._timeouts.write)
         encoded = body if body is None or isinstance(body, bytes) else msgspec.json.encode(body)
 
@@ -239,7 +242,7 @@ class SdkEngine:
 
     @contextlib.asynccontextmanager
     async def logs(self, key: Key, options: LogOptions) -> AsyncIterator[AsyncIterator[LogBatch]]:
-        """Streams log lines; the iterator ends when the log does, and raises ``Disconnected`` when it was cut off."""
+        """Streams log lines. The iterator ends with the log, and raises ``Disconnected`` if the stream is cut off."""
         from backends.engine.loglines import LogParser
         from backends.engine.streams import LOG_CAPACITY
 
@@ -257,7 +260,7 @@ class SdkEngine:
 
     @contextlib.asynccontextmanager
     async def stats(self, container_id: str) -> AsyncIterator[AsyncIterator[Json]]:
-        """Streams raw samples, about one a second; skips all but the newest of those that wait."""
+        """Streams raw samples, about one per second. If several are queued, only the newest is delivered."""
         from backends.engine.streams import STATS_CAPACITY, SampleParser
 
         path = f"/containers/{paths.segment(container_id)}/stats"
@@ -296,7 +299,7 @@ class SdkEngine:
         return self._track(await execs.attach(self, container_id))
 
     def _track(self, session: HijackedExec) -> HijackedExec:
-        """Remembers a session until it is closed."""
+        """Tracks a session until it is closed."""
         self._execs.add(session)
         session.on_close(lambda: self._execs.discard(session))
         return session
@@ -337,11 +340,11 @@ class SdkEngine:
                 await self._transport.close()
 
     def _versioned(self, path: str) -> str:
-        """Adds the negotiated version, unless the path asks for its own."""
+        """Adds the negotiated version prefix, unless the path already has one."""
         return f"/v{self._api_version}{path}" if self._api_version and not _VERSION.match(path) else path
 
     async def _node(self) -> str:
-        """Returns the engine's node ID, the node of its containers, volumes and local networks."""
+        """Returns the engine's node ID, which its containers, volumes and local networks are tagged with."""
         if self._node_id is None:
             await self.info()
         return self._node_id or ""
@@ -351,8 +354,10 @@ class SdkEngine:
         return await self._fetch_timed(path, limit, lambda body, date, sent: parse(body), prefix=prefix)
 
     async def _fetch_timed(self, path: str, limit: float, parse: _Decoder[_T], *, prefix: bool = True) -> _T:
-        """Requests and decodes on a thread; uses a prefetched answer once. ``decoded`` gets the body, the ``Date``
-        header, and the time of the request."""
+        """Sends a ``GET`` and decodes the response off the event loop; a prefetched response is used once.
+
+        ``parse`` receives the body, the ``Date`` header and the time of the request.
+        """
         prefetched = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
         small = prefetched.take_small(path) if prefetched is not None else None
         cached: _T | None = prefetched.decoded.pop(path, None) if prefetched is not None else None
@@ -383,7 +388,7 @@ class SdkEngine:
 
     @property
     def _direct(self) -> DirectClient | None:
-        """Way for reads that needs no thread; only SSH has one."""
+        """Client for reads that needs no thread; only the SSH transport has one."""
         return getattr(self._transport, "direct", None)
 
     def _build_get(self, path: str) -> bytes:
@@ -403,7 +408,7 @@ class SdkEngine:
         body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
     ) -> EngineResponse:
-        """Sends one request; called on a thread of the pool."""
+        """Sends one request; runs on a pool thread."""
         self._counter.request(method, unversioned(path))
         with log_request(method, path):
             response = self._http().request(method, path, limit=limit, params=params, body=body, headers=headers)
@@ -436,7 +441,7 @@ class SdkEngine:
         method: str = "GET",
         headers: Mapping[str, str] | None = None,
     ) -> AsyncIterator[AsyncIterator[_B]]:
-        """Opens a stream. One that is ``endless`` drops no items, and its end is a loss. ``more`` are headers."""
+        """Opens a stream. An ``endless`` stream never drops items, and its end counts as a lost connection."""
         from backends.engine.streams import Batches, Channel, Reader
 
         channel: Channel[_T] = Channel(capacity, dropping=not endless)

@@ -1,4 +1,4 @@
-"""Traffic of one engine: the figures behind ``Budget``."""
+"""Traffic counters of one engine, from which ``Budget`` is built."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from types import MappingProxyType
 from backends.api import Budget
 from backends.engine.paths import family
 
-#: Bytes a second below which an answer does not count as arriving: the engine itself hesitates.
+#: Rate in bytes per second below which time does not count as transfer time: the engine itself is stalling.
 _MIN_RATE = 1000.0
 
 
 class Counter:
-    """Counter of requests, of the bytes of their answers and of the time in which these arrive; thread-safe."""
+    """Thread-safe counter of requests, response bytes and transfer time."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -25,7 +25,7 @@ class Counter:
         self._parts = 0
 
     def request(self, method: str, path: str) -> None:
-        """Counts a request; reads under their path, all others with the method before it."""
+        """Counts a request by its path; methods other than GET are prefixed to the path."""
         name = family(path) if method == "GET" else f"{method} {family(path)}"
         with self._lock:
             self._requests += 1
@@ -37,13 +37,15 @@ class Counter:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Counts ``size`` bytes that arrived just now, awaited since then in monotonic seconds. Time in which parts of
-        several answers were awaited counts once."""
+        """Records ``size`` bytes that just arrived, awaited from monotonic time ``since``.
+
+        Overlapping waits for several responses count once.
+        """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
-        """Notes that the connection was so slow since then that no answer could be expected."""
+        """Records that the connection has been too slow for any response from ``since`` until now."""
         self._add_transfer_time(since, float("inf"))
 
     def _add_transfer_time(self, since: float, max_seconds: float) -> None:
@@ -54,7 +56,7 @@ class Counter:
 
     @property
     def arriving(self) -> float:
-        """Seconds in which answers were arriving. Limits do not count them: slow is not gone."""
+        """Seconds spent receiving responses. Timeouts exclude them, so a slow link is not mistaken for a dead one."""
         return self._arriving
 
     @property

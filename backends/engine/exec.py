@@ -1,7 +1,7 @@
-"""Commands in a container: bytes both ways, window size, exit code.
+"""Runs commands in a container: input and output, window size and exit code.
 
-``POST /exec/ID/start`` is sent on a connection of our own with ``Upgrade: tcp``, and output in the same segment as the
-answer's header is kept: through the SDK those first bytes are lost now and then, since they stay in a buffer below it.
+``POST /exec/ID/start`` is sent on a dedicated connection with ``Upgrade: tcp``, which preserves output that arrives in
+the same segment as the response headers. The SDK sometimes loses those first bytes in a lower-level buffer.
 """
 
 from __future__ import annotations
@@ -22,15 +22,17 @@ from backends.engine.request_defaults import RequestDefaults
 from backends.engine.responses import error_message, parse_head, status_error
 from backends.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
 
-#: Bytes to read at once; twice as much is buffered before the other side has to wait.
+#: Bytes per read; twice as much is buffered before back pressure applies.
 CHUNK = 256 * 1024
 
 
 async def hijack(
     socket_path: str, defaults: RequestDefaults, path: str, body: bytes, limit: float
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Sends the request and returns the bare connection once the engine has agreed. Output right after the header stays
-    in the reader."""
+    """Sends the request and returns the raw connection once the engine accepts it.
+
+    Output that directly follows the headers stays in the reader.
+    """
     headers = {"Content-Type": "application/json", "Connection": "Upgrade", "Upgrade": "tcp"}
     try:
         async with asyncio.timeout(limit):
@@ -67,30 +69,30 @@ async def _error_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> 
 
 #: Shells in the order in which they are tried.
 SHELLS = ("bash", "ash", "sh")
-#: Script for ``sh`` that names the first of them in a line, and becomes it.
+#: ``sh`` script that prints the first available shell on one line, then execs it.
 _EXEC_SHELL_SCRIPT = f"for _shell in {' '.join(SHELLS)}; do command -v $_shell && exec $_shell; done"
-#: Variables that any ``sh`` passes on as they are: dash drops names like ``node.role``, bash its prompts.
+#: Variables that every ``sh`` passes on unchanged: dash drops names like ``node.role``, and bash drops its prompts.
 _PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.ASCII)
-#: Detach sequence that nobody types (NUL). The engine holds back the first key of the sequence until the next one
-#: comes; its default begins with ctrl-p, the shell's key for the last command.
+#: Detach sequence that is never typed (NUL). The engine holds back the first key of the sequence until the next key
+#: arrives, and its default starts with ctrl-p, the shell's key for the previous command.
 _DETACH_KEYS = "ctrl-@,ctrl-],ctrl-@,ctrl-]"
 _START_LIMIT = 15.0
 _PROBE_LIMIT = 10.0
 _PROBE_TIMED_OUT = "The container did not answer while a shell was looked for."
-#: Seconds after the end of its output in which a command normally ends too: its pipes are open as long as it runs.
+#: Seconds within which a command normally exits after its output ends: its pipes stay open while it runs.
 _EXIT_TIMEOUT = 5.0
-#: Seconds between attempts to size the terminal of a command that is just starting.
+#: Seconds between attempts to resize the terminal of a command that is still starting.
 _RESIZE_DELAYS = (0.02, 0.05, 0.1, 0.2, 0.4)
-#: Seconds that a shell has after ctrl-c and after each ctrl-d: it drops input typed before its prompt is back.
+#: Seconds to wait after ctrl-c and after each ctrl-d: a shell drops input typed before its prompt is back.
 _KEY_DELAYS = (0.15, 0.2, 0.3, 0.5)
 
 
 class NoShell(BackendError):
-    """Error of a container without any of the shells tried."""
+    """The container has none of the shells in ``SHELLS``."""
 
 
 class ContainerGone(BackendError):
-    """Error of a container that stopped or was removed while the command ran; the exit code is unknown."""
+    """The container stopped or was removed while the command ran; the exit code is unknown."""
 
 
 class Caller(Protocol):
@@ -106,7 +108,7 @@ class Caller(Protocol):
 
     @property
     def defaults(self) -> RequestDefaults:
-        """Prefix and headers of all requests."""
+        """Path prefix and headers for all requests."""
 
     async def call(self, method: str, path: str, *, body: Json = None, timeout: float | None = None) -> Json:
         """Sends one request."""
@@ -146,7 +148,9 @@ class HijackedExec:
         self._listeners.append(listener)
 
     async def read_shell_name(self) -> bool:
-        """Reads the line of ``_BECOME``; returns whether it names a shell, which is the command from now on."""
+        """Reads the line printed by ``_EXEC_SHELL_SCRIPT``, stores it as the command, and returns whether it is a
+        shell.
+        """
         try:
             async with asyncio.timeout(_PROBE_LIMIT):
                 line = await self._reader.readline()
@@ -178,7 +182,7 @@ class HijackedExec:
         return self._pieces.popleft()
 
     async def write(self, data: bytes) -> None:
-        """Sends input with back pressure. Raises ``Disconnected`` once the command takes no more."""
+        """Sends input with back pressure. Raises ``Disconnected`` once the command no longer accepts input."""
         try:
             self._writer.write(data)
             await self._writer.drain()
@@ -190,8 +194,11 @@ class HijackedExec:
             self._writer.write_eof()
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Sets the window size. A command that is just starting has no terminal yet, so a refusal is tried again for a
-        moment, as the docker CLI does; then it is ignored, since the command may have ended."""
+        """Sets the window size.
+
+        A command that is still starting has no terminal yet, so errors are retried briefly, as the docker CLI does.
+        After that they are ignored, since the command may have exited.
+        """
         if columns <= 0 or rows <= 0:
             return
         for pause in _RESIZE_DELAYS:
@@ -206,8 +213,11 @@ class HijackedExec:
                 return
 
     async def wait(self) -> int:
-        """Waits for the exit code. Raises ``ContainerGone`` where it can never be known, ``Disconnected`` where the
-        output ended but the command did not: its connection was lost, though the engine may be back."""
+        """Waits for the exit code.
+
+        Raises ``ContainerGone`` if the code can never be known. Raises ``Disconnected`` if the output ended but the
+        command is still running: its connection was lost, though the engine may be back.
+        """
         pause, waited = 0.01, 0.0
         while self._code is None:
             state = await self._state()
@@ -218,7 +228,7 @@ class HijackedExec:
             if self._ended.is_set():
                 if waited > _EXIT_TIMEOUT:
                     raise Disconnected("The connection to the command was lost, and it runs on there.")
-                await asyncio.sleep(pause)  # the engine closes the output a moment before it notes the code
+                await asyncio.sleep(pause)  # the engine closes the output shortly before it records the code
                 waited += pause
                 pause = min(pause * 2, 1.0)
             else:
@@ -228,9 +238,11 @@ class HijackedExec:
         return self._code
 
     async def close(self) -> None:
-        """Drops the connection. Engines send no hang-up then, and would let the command run for ever; so an open
-        terminal gets the keys by which a user leaves: ctrl-c, and ctrl-d until the command has ended, for a second at
-        most."""
+        """Closes the connection.
+
+        The engine sends no SIGHUP and would let the command run forever, so an open terminal is first sent ctrl-c, then
+        ctrl-d until the command exits, for about a second at most.
+        """
         if self._closed:
             return
         self._closed = True
@@ -240,7 +252,7 @@ class HijackedExec:
         finally:
             self._ended.set()
             if self._writer.transport.get_write_buffer_size():
-                self._writer.transport.abort()  # nobody reads it: a plain close would wait for that for ever
+                self._writer.transport.abort()  # the peer is not reading: close() would wait forever to flush
             else:
                 self._writer.close()
             for listener in self._listeners:
@@ -273,14 +285,14 @@ class HijackedExec:
 
 
 class AttachedContainer(HijackedExec):
-    """A container of our own without a terminal, from its start to its end."""
+    """Session attached, without a TTY, to a container that this program created. Closing it removes the container."""
 
     def __init__(self, engine: Caller, id: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         super().__init__(engine, id, (), False, reader, writer)
         self.on_close(self._remove)
 
     async def wait(self) -> int:
-        """Waits until it has ended. It is removed then, and its exit code with it."""
+        """Waits until the container exits. It is then removed, so its exit code is unavailable."""
         await self._ended.wait()
         return 0
 
@@ -290,7 +302,7 @@ class AttachedContainer(HijackedExec):
 
 
 async def attach(engine: Caller, container_id: str) -> AttachedContainer:
-    """Starts a container that was created, attached to it from its first byte on. Raises ``BackendError``."""
+    """Attaches to a created container and then starts it, so no output is missed. Raises ``BackendError``."""
     path = f"/v{engine.api_version}/containers/{segment(container_id)}/attach?stream=1&stdin=1&stdout=1&stderr=1"
     session = AttachedContainer(
         engine, container_id, *await hijack(engine.socket_path, engine.defaults, path, b"", _START_LIMIT)
@@ -304,8 +316,10 @@ async def attach(engine: Caller, container_id: str) -> AttachedContainer:
 
 
 async def start(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec:
-    """Starts the command of ``request``, or the first shell that exists. Raises ``NoShell``, ``NotFound``, ``Conflict``
-    (the container does not run) and other errors of the engine."""
+    """Starts the command of ``request``, or else the first available shell.
+
+    Raises ``NoShell``, ``NotFound``, ``Conflict`` (the container is not running) and other engine errors.
+    """
     session = (
         await _start_shell_directly(engine, container_id, request) if request.tty and not request.command else None
     )
@@ -318,8 +332,10 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Finds and starts the shell with one command, since each takes the engine as long as a whole ``docker exec``.
-    Returns ``None`` where ``sh`` cannot do that, or would change the environment on the way."""
+    """Finds and starts the shell in a single exec, since each one takes as long as a whole ``docker exec``.
+
+    Returns ``None`` if ``sh`` cannot do that or would alter the environment.
+    """
     try:
         container = await engine.call("GET", f"/containers/{segment(container_id)}/json")
         config = container.get("Config") if isinstance(container, dict) else None
@@ -330,7 +346,7 @@ async def _start_shell_directly(engine: Caller, container_id: str, request: Exec
             return None
         session = await _start(engine, container_id, request, ("sh", "-c", _EXEC_SHELL_SCRIPT))
     except ApiError:
-        return None  # the search tells a missing shell from other reasons
+        return None  # find_shell distinguishes a missing shell from other causes
     is_shell = False
     try:
         is_shell = await session.read_shell_name()
@@ -343,7 +359,7 @@ async def _start_shell_directly(engine: Caller, container_id: str, request: Exec
 async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> str:
     """Finds the first of bash, ash and sh that can be run. Raises ``NoShell``.
 
-    One question to ``sh`` answers for nearly all containers; only without it are the others tried one by one.
+    One probe with ``sh`` is enough for nearly all containers; without ``sh``, each shell is tried in turn.
     """
     names = " || ".join(f"command -v {name}" for name in SHELLS)
     code, output = await _probe(engine, container_id, ("sh", "-c", names), user)
@@ -367,7 +383,7 @@ async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> st
 
 
 async def _probe(engine: Caller, container_id: str, command: tuple[str, ...], user: str) -> tuple[int, str]:
-    """Runs a short command and returns (exit code, output); 127 where the engine does not find it."""
+    """Runs a short command and returns (exit code, output); the code is 127 if the command is not found."""
     request = ExecRequest(command, tty=False, stdin=False, user=user)
     try:
         async with asyncio.timeout(_PROBE_LIMIT):
@@ -421,7 +437,9 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
 
 
 def _has_console_size(version: str) -> bool:
-    """Tells whether a start can set the window size: ``ConsoleSize`` came with API 1.42; before, the size is set after
-    the start."""
+    """Returns whether the window size can be set at start.
+
+    ``ConsoleSize`` needs API 1.42; older engines are resized afterwards.
+    """
     major, _, minor = version.partition(".")
     return (int(major), int(minor)) >= (1, 42)

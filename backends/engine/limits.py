@@ -1,4 +1,4 @@
-"""Time limits of an engine's answers."""
+"""Timeouts for engine requests."""
 
 from __future__ import annotations
 
@@ -9,28 +9,28 @@ from msgspec import Struct
 
 
 class Timeouts(Struct, frozen=True):
-    """Limits in seconds. Without quorum a write hangs for 10 to 20 s before the engine reports that."""
+    """Timeouts in seconds. Without quorum, a write hangs for 10 to 20 s before the engine reports the error."""
 
     read: float = 10.0
     listing: float = 20.0
     write: float = 30.0
     stream: float = 15.0
-    """Limit for the header of a stream; the stream itself may be quiet for ever."""
+    """Timeout for a stream's headers; the stream itself may stay idle forever."""
     events: float = 6.0
-    """Limit for the header of the events, which an engine sends before it looks for any."""
+    """Timeout for the event stream's headers, which the engine sends before it looks up any events."""
 
     progress: float = 120.0
-    """Limit for the header of a pull, which an engine sends when the registry has answered it."""
+    """Timeout for a pull's headers, which the engine sends once the registry has responded."""
 
     def header(self, what: str) -> float:
-        """Returns the limit for the header of a stream of ``events``, ``log``, ``statistics`` or ``progress``."""
+        """Returns the header timeout for an ``events``, ``log``, ``statistics`` or ``progress`` stream."""
         if what == "progress":
             return self.progress
         return min(self.events, self.stream) if what == "events" else self.stream
 
 
 class Deadline:
-    """End of ``limit`` seconds from now on, not counting the seconds by which ``spared`` grows meanwhile."""
+    """Deadline ``limit`` seconds from now, extended by however much ``excluded_time()`` grows in the meantime."""
 
     __slots__ = ("_end", "_excluded_time")
 
@@ -40,5 +40,5 @@ class Deadline:
 
     @property
     def left(self) -> float:
-        """Remaining seconds; negative once it is over."""
+        """Remaining seconds; negative after the deadline."""
         return self._end + self._excluded_time() - time.monotonic()

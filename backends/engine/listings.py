@@ -1,4 +1,4 @@
-"""Paths of the first requests. Imports nothing, so that a prefetch can begin before the heavy imports."""
+"""Paths of the first requests. Imports nothing, so that the prefetch can start before the heavy imports."""
 
 from __future__ import annotations
 

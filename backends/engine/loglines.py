@@ -1,4 +1,4 @@
-"""Parser of log bytes: splits off time stamps and details, joins long lines again, cuts overlong ones."""
+"""Log stream parser: splits off timestamps and details, reassembles long lines and truncates overlong ones."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.api import ENGINE, LogLine
 from backends.engine.chunks import FRAME_LIMIT, STDOUT, Frames, is_multiplexed
 from backends.engine.responses import format_message
 
-#: RFC 3339 as the engine writes it before each line: in UTC or, with some log drivers, in the zone of its machine.
+#: RFC 3339 timestamp that precedes each line: in UTC or, with some log drivers, in the host's time zone.
 _STAMP = re.compile(rb"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) ")
 _STAMP_SIZE = len("2026-11-24T10:00:00.500000000+02:00 ")
 #: Prefix of the engine's own messages within a log, which have no time stamp (moby's logstream.Write).
@@ -23,14 +23,17 @@ _SWARM = "com.docker.swarm."
 #: Minimum size of the parts into which the engine cuts output without a newline. A shorter part without a newline is
 #: the last output of a program (moby daemon/logger/copier.go).
 _PART = 16 * 1024
-#: Most bytes of a line. The rest of a longer one is dropped, and ``CUT`` stands in its place.
+#: Maximum bytes per line. The rest of a longer line is replaced by ``CUT``.
 LINE_LIMIT = 64 * 1024
 CUT = f" [line cut at {LINE_LIMIT // 1024} KiB]"
 
 
 class LogParser:
-    """Parser of one log's bytes into ``LogLine`` values. ``details`` says that each line carries attributes (logs of
-    services and tasks), ``keep_details`` that all but the swarm's own are wanted in the text."""
+    """Parses the bytes of one log into ``LogLine`` values.
+
+    ``details`` means that each line carries attributes (service and task logs). With ``keep_details``, all attributes
+    except the swarm's own are included in the text.
+    """
 
     def __init__(self, source: str = "", *, details: bool = False, keep_details: bool = False) -> None:
         self._source = source
@@ -40,7 +43,7 @@ class LogParser:
         self._raw: list[bytes] = []
         self._raw_size = 0
         self._continued: _Unfinished | None = None
-        """The line that the waiting bytes continue, where they are the rest of an overlong message."""
+        """The line that the buffered bytes continue, if they are the rest of an overlong message."""
         self._open: dict[tuple[str, str], _Unfinished] = {}
         self._second, self._epoch = (b"", b""), 0
         self._attributes: tuple[bytes, tuple[str, str, str]] = (b"", ("", "", ""))
@@ -63,7 +66,7 @@ class LogParser:
         return lines
 
     def finish(self) -> list[LogLine]:
-        """Returns the rest without a newline at the end."""
+        """Returns the remaining lines, which have no trailing newline."""
         lines: list[LogLine] = []
         self._flush(True, lines)
         lines += [line for unfinished in self._open.values() for line in unfinished.add(b"", True)]
@@ -71,12 +74,11 @@ class LogParser:
         return lines
 
     def _parse_tty(self, data: bytes, ends: Sequence[int], lines: list[LogLine]) -> None:
-        """Parses output of a terminal, which has no frames: a message ends with a newline, or with the engine's
-        piece."""
+        """Parses TTY output, which has no frames: a message ends at a newline or at the end of an HTTP chunk."""
         start = 0
         for end in ends:
             if data.endswith(b"\n", 0, end) or not _may_start_message(data[end : end + _STAMP_SIZE]):
-                continue  # a proxy may have cut the pieces differently
+                continue  # a proxy may have re-chunked the stream
             self._split_lines(data[start:end], lines)
             self._flush(False, lines)
             start = end
@@ -95,7 +97,7 @@ class LogParser:
             self._continued = self._flush(False, lines)
 
     def _flush(self, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
-        """Parses the waiting bytes without a newline as a message."""
+        """Parses the buffered bytes, which contain no newline, as one message."""
         if not self._raw:
             self._continued = None
             return None
@@ -104,8 +106,10 @@ class LogParser:
         return self._parse_message(STDOUT, message, whole, lines)
 
     def _parse_message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
-        """Parses one message of the engine; ``whole`` if a newline ended it. Else the next part continues the line,
-        which is returned."""
+        """Parses one engine message; ``whole`` means that a newline ended it.
+
+        Otherwise returns the unfinished line, which the next part continues.
+        """
         pending, self._continued = self._continued, None
         if pending is not None:
             text = message
@@ -145,7 +149,7 @@ class LogParser:
         return self._epoch + nanos / 1e9, nanos, message[match.end() :]
 
     def _origin(self, message: bytes) -> tuple[str, str, bytes]:
-        """Splits a message without its time stamp into (task or container, node, text)."""
+        """Splits a message without its timestamp into (task or container, node, text)."""
         if not self._details:
             return self._source, "", message
         attributes, space, text = message.partition(b" ")
@@ -160,7 +164,7 @@ class LogParser:
 
 
 class _Unfinished:
-    """Line of which the end has not arrived. It holds ``LINE_LIMIT`` bytes at most."""
+    """Line whose end has not arrived yet. Holds at most ``LINE_LIMIT`` bytes."""
 
     __slots__ = ("_cut", "_text", "nanos", "node", "source", "stream", "time")
 
@@ -168,11 +172,13 @@ class _Unfinished:
         self.time, self.nanos, self.stream, self.source, self.node = time, nanos, stream, source, node
         self._text = b""
         self._cut = False
-        """True once its beginning was returned: the rest is dropped."""
+        """True once the truncated line has been returned: the rest is dropped."""
 
     def add(self, data: bytes, whole: bool) -> list[LogLine]:
-        """Adds a part, the last if ``whole``. Returns the lines that are complete or have reached the limit; several
-        where a log driver keeps newlines inside a message."""
+        """Adds a part, the last one if ``whole``, and returns the lines that are complete or have reached the limit.
+
+        There can be several if the log driver keeps newlines inside a message.
+        """
         texts: list[str] = []
         parts = data.split(b"\n") if b"\n" in data else [data]  # much faster than splitting
         for number, part in enumerate(parts, 1):
@@ -188,20 +194,23 @@ class _Unfinished:
         return [LogLine(self.time, self.stream, text, self.source, self.node, nanos) for nanos, text in numbered]
 
     def _overflow(self) -> Iterator[str]:
-        """Takes off what is over the limit. A progress bar is split at a carriage return, so its last state stays."""
+        """Removes and yields the text over the limit.
+
+        A progress bar is split at a carriage return, which preserves its last state.
+        """
         while len(self._text) - self._text.endswith(b"\r") > LINE_LIMIT:
             end = self._text.rfind(b"\r", 1, LINE_LIMIT + 1)
             if end > 0:
                 yield _decode(self._text[:end])
                 self._text = self._text[end + 1 :]
             else:
-                # A character that the limit splits is left out.
+                # A character split by the limit is dropped.
                 yield getincrementaldecoder("utf-8")("replace").decode(self._text[:LINE_LIMIT]) + CUT
                 self._text, self._cut = b"", True
 
 
 def _epoch(second: bytes, zone: bytes) -> int:
-    """Parses a time stamp. Raises ``ValueError`` for anything else."""
+    """Parses a timestamp. Raises ``ValueError`` if it is invalid."""
     year, month, day = int(second[:4]), int(second[5:7]), int(second[8:10])
     seconds = timegm((year, month, day, int(second[11:13]), int(second[14:16]), int(second[17:])))
     if zone == b"Z":
@@ -211,7 +220,10 @@ def _epoch(second: bytes, zone: bytes) -> int:
 
 
 def _may_start_message(data: bytes) -> bool:
-    """Tells whether a message may begin with ``data``, which may be short or empty because the rest has not arrived."""
+    """Returns whether ``data`` could be the start of a message.
+
+    It may be short or empty if the rest has not arrived.
+    """
     return _STAMP.match(data) is not None or (len(data) < _STAMP_SIZE and (not data or data[:1].isdigit()))
 
 
@@ -220,7 +232,7 @@ def _decode(text: bytes) -> str:
 
 
 def _parse_details(attributes: bytes) -> tuple[str, str, str]:
-    """Parses ``key=value,…``, both sides URL-encoded; returns (task ID, node ID, the rest as it was)."""
+    """Parses URL-encoded ``key=value,…`` into (task ID, node ID, the other attributes)."""
     task = node = ""
     extra = []
     for pair in attributes.decode("utf-8", "replace").split(","):

@@ -1,4 +1,4 @@
-"""Paths of the Engine API below the version prefix."""
+"""Engine API paths, without the version prefix."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ def segment(text: str) -> str:
 
 
 def listing(kind: Kind) -> str:
-    """Returns path and query that list all of a kind. Raises ``Unsupported`` for kinds that engines do not list."""
+    """Returns the path and query that list all objects of a kind.
+
+    Raises ``Unsupported`` for kinds that engines do not list.
+    """
     try:
         return LISTINGS[kind.value]
     except KeyError:
@@ -72,7 +75,10 @@ def logs(key: Key) -> str:
 
 
 def log_query(key: Key, options: LogOptions) -> dict[str, str]:
-    """Returns the arguments for an object's log: time stamps always, details where they name task and node."""
+    """Returns the query for an object's log.
+
+    It always requests timestamps, and details if they identify the task and node.
+    """
     query = {
         "stdout": "1",
         "stderr": "1",
@@ -90,7 +96,7 @@ def log_query(key: Key, options: LogOptions) -> dict[str, str]:
 
 
 def local_name(key: Key) -> str:
-    """Returns the name that the node's own engine uses: a volume's or image's without the node."""
+    """Returns the name that the node's own engine uses: for volumes and images, the ID without the node prefix."""
     return key.id.partition("/")[2] if key.kind in _PER_NODE and "/" in key.id else key.id
 
 

@@ -1,4 +1,4 @@
-"""Blocking calls of one engine, a few at once, on threads that all engines share."""
+"""Runs one engine's blocking calls, a few at a time, on threads shared by all engines."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.engine.threads import THREAD_POOL, ThreadPool
 from backends.errors import Disconnected, TimedOut
 
 _T = TypeVar("_T")
-#: Seconds beyond a call's own limit after which its thread is given up.
+#: Seconds past a call's timeout after which its thread is abandoned.
 _GRACE = 0.5
 
 
@@ -31,13 +31,12 @@ class _Job:
 
 
 class CallPool:
-    """Queue of blocking calls, of which at most ``size`` run at once: an engine that hangs takes no more of the
-    threads."""
+    """Queue of blocking calls. At most ``size`` run at once, so a hung engine cannot tie up more threads."""
 
     def __init__(
         self, size: int = 4, threads: ThreadPool = THREAD_POOL, excluded_time: Callable[[], float] = lambda: 0.0
     ) -> None:
-        """``spared`` returns the seconds so far that count towards no limit."""
+        """``excluded_time`` returns the total seconds so far that do not count towards timeouts."""
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[_Job] = deque()
         self._lock = threading.Lock()
@@ -45,10 +44,10 @@ class CallPool:
         self._closed = False
 
     async def run(self, function: Callable[[float], _T], limit: float, what: str) -> _T:
-        """Runs ``function(seconds left)`` on a thread; ``what`` names it in the error.
+        """Runs ``function(seconds left)`` on a thread; ``what`` names the call in errors.
 
-        Raises ``TimedOut`` after ``limit`` seconds, time in the queue included, and ``Disconnected`` when closed. A
-        cancelled caller leaves at once; the thread finishes alone and its result is dropped.
+        Raises ``TimedOut`` after ``limit`` seconds, including time in the queue, and ``Disconnected`` if the pool is
+        closed. A cancelled caller returns immediately; the thread runs to completion and its result is discarded.
         """
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
@@ -72,15 +71,15 @@ class CallPool:
         raise TimedOut(f"The engine did not answer {what} within {limit:.3g} s.")
 
     def close(self) -> None:
-        """Accepts no more calls; running ones finish, or their callers give them up."""
+        """Rejects new calls. Running calls finish or are abandoned by their callers."""
         self._closed = True
 
     def _work(self) -> None:
-        """Works off the queue on a shared thread."""
+        """Drains the queue on a shared thread."""
         while (job := self._next()) is not None:
             if not job.future.cancelled():
                 _run_job(job)
-            del job  # an answer must not be kept alive until the next one
+            del job  # do not keep a response alive until the next job
 
     def _next(self) -> _Job | None:
         with self._lock:
@@ -92,7 +91,7 @@ class CallPool:
 
 def _retrieve_exception(future: asyncio.Future[Any]) -> None:
     if not future.cancelled():
-        future.exception()  # a call that was given up must not be reported as never retrieved
+        future.exception()  # avoids "exception was never retrieved" for an abandoned call
 
 
 def _run_job(job: _Job) -> None:
@@ -118,4 +117,4 @@ def _settle(job: _Job, result: object, error: BaseException | None) -> None:
     try:
         job.loop.call_soon_threadsafe(settle)
     except RuntimeError:
-        pass  # the loop has ended meanwhile
+        pass  # the event loop is already closed

@@ -1,7 +1,7 @@
-"""First answers, fetched while the user interface is still being imported.
+"""Fetches the first responses while the UI is still being imported.
 
-Uses only the standard library's sockets: the docker SDK costs about 100 ms to import, which is more than the engine
-needs for a listing of a thousand containers.
+Uses only standard library sockets: importing the docker SDK takes about 100 ms, longer than the engine needs to list a
+thousand containers.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from backends.engine.request_defaults import HIGHEST_API, RequestDefaults, defau
 from backends.errors import BadResponse
 
 _CHUNK = 1024 * 1024
-#: Seconds for which an answer counts as current.
+#: Seconds for which a prefetched response stays valid.
 MAX_AGE = 5.0
-#: Maximum seconds for which requests beside the first picture wait for it.
+#: Maximum seconds that other requests wait for the first paint.
 FIRST_PAINT_TIMEOUT = 1.0
-#: Bytes up to which an answer is decoded by the waiting thread itself: a few milliseconds, less than another thread
-#: takes to get the interpreter while the first frame is made.
+#: Responses up to this many bytes are decoded by the waiting thread. That takes a few milliseconds, less than another
+#: thread needs to get the GIL while the first frame is rendered.
 MAX_INLINE_BYTES = 2 * 1024 * 1024
 _MAX_RESPONSE_BYTES = 512 * 1024 * 1024
 
@@ -39,37 +39,39 @@ class _Pending:
 
 
 class Prefetch:
-    """Pending answers, by path. Each can be taken once."""
+    """Pending responses by path. Each can be taken once."""
 
     def __init__(self, socket_path: str, responses: dict[str, _Pending]) -> None:
         self.socket_path = socket_path
         self.started = time.time()
-        """Request time, in seconds since the epoch: the answers lack later events."""
+        """Request time in seconds since the epoch: the responses do not reflect later events."""
         self.shown = threading.Event()
-        """Set by the user interface once the answers are on the screen. Until then, or for :data:`REST` seconds, all
-        other requests wait: they need the SDK, whose import on another thread would take half of the interpreter from
-        the first picture. A missing or bad answer ends the wait."""
+        """Set by the UI after the first paint.
+
+        Until then, for at most :data:`FIRST_PAINT_TIMEOUT` seconds, all other requests wait: they need the SDK, and
+        importing it on another thread would compete with the first paint for the GIL. A missing or bad response ends
+        the wait.
+        """
         self.decoded: dict[str, Any] = {}
-        """Listings that were decoded for the first picture, by path: that is not done twice."""
+        """Listings already decoded for the first paint, by path, so that they are not decoded twice."""
         self._responses = responses
         self._lock = threading.Lock()
 
     def wait_all(self, timeout: float) -> bool:
-        """Tells whether every answer has come, or failed, within so many seconds. Blocks."""
+        """Blocks for up to ``timeout`` seconds; returns whether every request has completed or failed."""
         end = time.monotonic() + timeout
         return all(response.done.wait(end - time.monotonic()) for response in self._responses.values())
 
     def peek(self, path: str) -> bytes:
-        """Returns a body without taking it; empty without a good answer."""
+        """Returns a body without taking it; empty if there is no successful response."""
         return self._responses[path].body or b""
 
     def has(self, path: str) -> bool:
-        """Tells whether ``path`` was requested and not taken yet."""
+        """Returns whether ``path`` was requested and has not been taken yet."""
         return path in self._responses
 
     def take_small(self, path: str) -> bytes | None:
-        """Returns a body that has arrived and needs no thread to decode it, else ``None``. Never
-        blocks."""
+        """Returns a body that has arrived and can be decoded inline, else ``None``. Never blocks."""
         response = self._responses.get(path)
         if response is None or not response.done.is_set() or response.body is None:
             return None
@@ -78,14 +80,15 @@ class Prefetch:
         return self.take(path, 0.0)
 
     def wait(self, path: str, timeout: float) -> bool:
-        """Waits up to ``timeout`` seconds for the answer to ``path``; returns whether it has come, or failed.
-        Blocks."""
+        """Blocks for up to ``timeout`` seconds; returns whether the request for ``path`` has completed or failed."""
         response = self._responses.get(path)
         return response is None or response.done.wait(timeout)
 
     def take(self, path: str, timeout: float) -> bytes | None:
-        """Waits up to ``timeout`` seconds for the body; returns ``None`` without a good answer (the caller then asks
-        again, and gets the reason). Blocks: call it on a thread."""
+        """Waits up to ``timeout`` seconds for the body. Blocks, so call it on a thread.
+
+        Returns ``None`` if there is no successful response; the caller then repeats the request and gets the error.
+        """
         with self._lock:
             response = self._responses.pop(path, None)
         if response is None or not response.done.wait(timeout) or time.monotonic() - response.arrived > MAX_AGE:
@@ -118,7 +121,7 @@ def _fetch(
                 body, arrived = get(socket_path, defaults, f"/v{HIGHEST_API}{path}", timeout), time.monotonic()
         response.body, response.arrived = body, arrived
     except (OSError, ValueError):
-        pass  # the regular client asks again and reports the reason
+        pass  # the regular client repeats the request and reports the error
     finally:
         response.done.set()
 
@@ -134,8 +137,8 @@ def get(socket_path: str, defaults: RequestDefaults, path: str, timeout: float) 
         while not response.complete:
             _set_timeout(connection, deadline - time.monotonic())
             left = response.left
-            # The kernel waits for the known rest of the body: each wake-up for a small part would wait until the
-            # importing thread gives up the interpreter.
+            # Let the kernel wait for the rest of the body: each wake-up for a small part would have to wait for the
+            # importing thread to release the GIL.
             data = connection.recv(min(left, _CHUNK), socket.MSG_WAITALL) if left else connection.recv(_CHUNK)
             if not data:
                 break
@@ -144,7 +147,9 @@ def get(socket_path: str, defaults: RequestDefaults, path: str, timeout: float) 
 
 
 def _set_timeout(connection: socket.socket, left: float) -> None:
-    """Sets the kernel's limit for a blocking call: with a limit of Python's own it would not wait for whole parts."""
+    """Sets the timeout in the kernel: with Python's own socket timeout, ``MSG_WAITALL`` would not wait for all
+    bytes.
+    """
     if left <= 0:
         raise TimeoutError("the answer takes too long")
     seconds = max(left, 0.001)
@@ -154,11 +159,11 @@ def _set_timeout(connection: socket.socket, left: float) -> None:
 
 
 class ResponseParser:
-    """Incremental parser of an HTTP/1.1 answer."""
+    """Incremental HTTP/1.1 response parser."""
 
     def __init__(self) -> None:
         self.complete = False
-        """True once its framing shows that it is complete."""
+        """True once the framing shows that the response is complete."""
         self._head = b""
         self._body: list[bytes] = []
         self._size = 0
@@ -168,13 +173,13 @@ class ResponseParser:
 
     @property
     def left(self) -> int:
-        """Bytes that must still arrive; 0 where that is not known."""
+        """Bytes still expected; 0 if unknown."""
         if self._chunks is not None:
             return self._chunks.left
         return max(0, self._length - self._size) if self._length is not None else 0
 
     def feed(self, data: bytes) -> None:
-        """Parses arrived bytes. Raises ``ValueError`` for another status than 200 and for too large an answer."""
+        """Parses received bytes. Raises ``ValueError`` if the status is not 200 or the response is too large."""
         if not self._head_parsed:
             head, separator, data = (self._head + data).partition(b"\r\n\r\n")
             self._head = head

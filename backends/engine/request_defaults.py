@@ -1,7 +1,7 @@
-"""What each request carries: the path prefix of an engine's address, the API version, and docker's headers.
+"""Defaults for every request: the path prefix of the engine's address, the API version and docker's custom headers.
 
-The docker CLI sends the headers with every request, streams and execs included: a proxy in front of an engine lets
-nothing else through.
+The docker CLI sends these headers with every request, including streams and execs, and a proxy in front of the engine
+may require them.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 from backends import docker_config, folders
 from backends.errors import BadResponse, Unsupported
 
-#: Oldest API version that ``docker.APIClient`` of version 7 speaks.
+#: Oldest API version that ``docker.APIClient`` 7 supports.
 OLDEST_API = "1.24"
 #: Newest API version whose responses we decode (engine 29.7). Later ones remove fields, so a newer engine is asked for
 #: this one. It must not go below 1.44, the minimum of engines 29.0 to 29.2.
@@ -26,20 +26,20 @@ HIGHEST_API = "1.55"
 
 @dataclass(frozen=True, slots=True)
 class RequestDefaults:
-    """Prefix and headers; ``prefix`` is ``/engine/a`` for ``tcp://gate:2375/engine/a``, mostly empty."""
+    """Path prefix and headers. ``prefix`` is usually empty; for ``tcp://gate:2375/engine/a`` it is ``/engine/a``."""
 
     prefix: str = ""
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     def request(self, method: str, path: str, headers: Mapping[str, str], body: bytes = b"") -> bytes:
-        """Returns a whole request in bytes, for connections without the SDK."""
+        """Serializes a complete request, for connections that bypass the SDK."""
         length = {"Content-Length": str(len(body))} if body else {}
         lines = [f"{name}: {text}" for name, text in {**self.headers, **headers, **length}.items()]
         return "\r\n".join([f"{method} {self.prefix}{path} HTTP/1.1", *lines, "", ""]).encode() + body
 
 
 def defaults_for(endpoint: str) -> RequestDefaults:
-    """Reads prefix and headers for an engine's address, ``tcp://host:port/path`` or another."""
+    """Loads the prefix and headers for an engine address such as ``tcp://host:port/path``."""
     parts = urlsplit(endpoint) if endpoint.startswith("tcp://") else None
     custom_headers = docker_config.load(os.environ, Path(folders.home())).headers
     headers = {**custom_headers, "Host": parts.netloc if parts else "docker", "User-Agent": "dnet-tui"}
@@ -47,8 +47,10 @@ def defaults_for(endpoint: str) -> RequestDefaults:
 
 
 def api_version(body: bytes) -> str:
-    """Returns the API version to use, given the response to ``GET /version``. Raises ``BadAnswer``, and
-    ``Unsupported`` where the engine and we have no version in common."""
+    """Returns the API version to use, given the response to ``GET /version``.
+
+    Raises ``BadResponse``, or ``Unsupported`` if there is no version in common.
+    """
     newest, oldest = _version_field(body, "ApiVersion"), _version_field(body, "MinAPIVersion")
     if not newest:
         original = body[:400].decode(errors="replace")
@@ -62,7 +64,7 @@ def api_version(body: bytes) -> str:
 
 
 def is_too_new(body: bytes) -> bool:
-    """Tells from the response to ``GET /version`` whether the engine's default version is above ``HIGHEST_API``."""
+    """Returns whether the response to ``GET /version`` shows a default version above ``HIGHEST_API``."""
     return _numbers(_version_field(body, "ApiVersion")) > _numbers(HIGHEST_API)
 
 

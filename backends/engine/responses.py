@@ -1,4 +1,4 @@
-"""Answers of an engine: their values, their errors as sentences, and the engine's clock."""
+"""Decodes engine responses: listings, error messages and the engine's clock offset."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _JSON_TYPES = ("application/json", "application/x-ndjson", "application/json-seq
 
 
 class EngineResponse(Struct, frozen=True):
-    """Complete answer without an error."""
+    """Complete, successful HTTP response."""
 
     status: int
     body: bytes
@@ -40,7 +40,7 @@ class EngineResponse(Struct, frozen=True):
 
 
 def parse_head(head: bytes) -> tuple[int, dict[str, str]]:
-    """Returns status and headers, their names in lower case. Raises ``ValueError``."""
+    """Returns the status and the headers, with lower-case names. Raises ``ValueError``."""
     lines = head.decode("latin-1").split("\r\n")
     version, _, rest = lines[0].partition(" ")
     if not version.startswith("HTTP/1."):
@@ -53,7 +53,7 @@ def parse_head(head: bytes) -> tuple[int, dict[str, str]]:
 
 
 def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
-    """Returns the error for a request that was not answered in time."""
+    """Returns the error for a request that timed out."""
     return TimedOut(
         f"The engine did not answer {what} within {limit:.3g} s.",
         hint="It may be overloaded or hang: see its log.",
@@ -94,8 +94,10 @@ def plain_json(body: bytes) -> Json:
 
 
 def json_or_text(response: EngineResponse) -> Json:
-    """Returns several JSON documents as a list, an empty answer as ``None``, other text as it is. Raises
-    ``BadAnswer``."""
+    """Returns several JSON documents as a list, an empty body as ``None``, and other text unchanged.
+
+    Raises ``BadResponse``.
+    """
     if not response.body.strip():
         return None
     if response.content_type.partition(";")[0].strip() not in _JSON_TYPES:
@@ -109,13 +111,13 @@ def json_or_text(response: EngineResponse) -> Json:
         return [plain_json(line) for line in lines]
 
 
-#: gRPC's wrapping of swarmkit's messages.
+#: Prefix that gRPC adds to swarmkit's messages.
 _RPC = re.compile(r"\brpc error: code = (\w+) desc = ")
 _NO_LEADER = ("does not have a leader", "lost leader status", "no elected cluster leader", "raft: no leader")
 
 
 def error_message(body: bytes) -> str:
-    """Returns the engine's own words in the body of an error: ``{"message": …}``, or plain text from a proxy."""
+    """Extracts the message from an error body: ``{"message": …}``, or plain text from a proxy."""
     try:
         decoded = msgspec.json.decode(body)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -187,7 +189,7 @@ def _hint(text: str) -> str:
 
 
 def format_message(message: str) -> str:
-    """Returns the engine's words as a sentence, without gRPC's wrapping and line breaks."""
+    """Formats an engine message as a sentence, without the gRPC prefix and line breaks."""
     text = " ".join(_RPC.sub("", message).split())
     if not text:
         return ""
@@ -196,15 +198,18 @@ def format_message(message: str) -> str:
     return text if text.endswith((".", "!", "?")) else f"{text}."
 
 
-#: Unit in seconds of the time in an HTTP header.
+#: Resolution of the HTTP ``Date`` header, in seconds.
 _HEADER_RESOLUTION = 1.0
-#: Finest unit in seconds in which clocks are compared.
+#: Finest resolution at which clocks are compared, in seconds.
 _MIN_RESOLUTION = 0.001
 
 
 def measure_offset(engine_time: float, sent: float, received: float, resolution: float = 0.0) -> ClockOffset:
-    """Computes a clock's offset from an answer with the engine's time ``said``, of a question sent at ``asked`` and
-    answered at ``answered`` by our clock, all in seconds. ``grain`` is the unit that the answer is rounded down to."""
+    """Computes the engine's clock offset from one round trip.
+
+    ``sent`` and ``received`` are by the local clock; ``engine_time`` is rounded down to ``resolution``. All are in
+    seconds.
+    """
     trip = max(0.0, received - sent)
     return ClockOffset(
         ahead=engine_time + resolution / 2 - (sent + trip / 2),
@@ -214,8 +219,10 @@ def measure_offset(engine_time: float, sent: float, received: float, resolution:
 
 
 def clock_offset(engine_time: float | None, date: str, sent: float, received: float) -> ClockOffset | None:
-    """Computes the offset from the time in an answer, else from its ``Date`` header, in whole seconds; returns ``None``
-    where there is neither."""
+    """Computes the clock offset from ``engine_time``, or else from the ``Date`` header (whole seconds).
+
+    Returns ``None`` if neither is available.
+    """
     if engine_time is not None:
         return measure_offset(engine_time, sent, received)
     from email.utils import parsedate_to_datetime
@@ -226,10 +233,10 @@ def clock_offset(engine_time: float | None, date: str, sent: float, received: fl
         return None
 
 
-#: Error for a stream that ``is_packed``.
+#: Error message for a stream that ``is_compressed``.
 COMPRESSED_STREAM = "A proxy before the engine compresses its streams, which was not asked for."
 
 
 def is_compressed(headers: Mapping[str, str]) -> bool:
-    """Tells whether a proxy has compressed an answer, unasked."""
+    """Returns whether a proxy compressed the response (compression is never requested)."""
     return headers.get("content-encoding", "identity").lower() != "identity"

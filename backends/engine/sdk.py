@@ -1,8 +1,8 @@
-"""Connections of the docker SDK on a unix socket; the only module that knows the internals of the SDK and urllib3.
+"""Docker SDK connections over a unix socket; the only module that depends on SDK and urllib3 internals.
 
-Everything here blocks and runs on threads of our own. The SDK is imported on first use: it costs about 100 ms. Its
-client is not used: it reads docker's configuration differently from the docker CLI, and fails over it. Nor is
-requests, whose cookies, hooks and merged settings double the cost of a request.
+Everything here blocks and runs on worker threads. The SDK is imported on first use, which takes about 100 ms. Its
+client class is not used, because it reads docker's configuration differently from the docker CLI and can fail on it.
+Nor is requests, whose cookies, hooks and merged settings double the cost of a request.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ if TYPE_CHECKING:
 _BASE = "http+docker://localhost"
 _CONNECT_TIMEOUT = 5.0
 _CHUNK = 1024 * 1024
-#: Idle connections kept: more than the calls of an engine that run at once. The pool is filled with blanks when it is
-#: created, which takes time for hundreds of engines.
+#: Maximum idle connections: more than an engine's concurrent calls. The pool is filled with placeholders when it is
+#: created, which adds up over hundreds of engines.
 _MAX_IDLE_CONNECTIONS = 8
 
 
 @functools.cache
 def _pool_class() -> Callable[[str, Counter], HTTPConnectionPool]:
-    """Returns the SDK's pool, on sockets that tell slow from silent."""
+    """Returns a subclass of the SDK's pool whose sockets distinguish a slow link from a dead one."""
     from docker.transport.unixconn import UnixHTTPConnection, UnixHTTPConnectionPool
 
     class CountingConnection(UnixHTTPConnection):
@@ -87,7 +87,7 @@ class HttpSession:
         body: bytes | None = None,
         headers: Mapping[str, str] | None = None,
     ) -> EngineResponse:
-        """Sends one request and reads its whole answer within ``limit`` seconds. Raises ``BackendError``."""
+        """Sends one request and reads the complete response within ``limit`` seconds. Raises ``BackendError``."""
         deadline = self._deadline(limit)
         what = f"{method} {path.partition('?')[0]}"
         with _translate_errors(what, limit), self._send(method, path, limit, params, body, headers) as response:
@@ -108,7 +108,7 @@ class HttpSession:
         method: str = "GET",
         headers: Mapping[str, str] | None = None,
     ) -> ResponseStream:
-        """Opens an endless answer; its header must arrive within ``limit`` seconds. Raises ``BackendError``."""
+        """Opens a streaming response, whose headers must arrive within ``limit`` seconds. Raises ``BackendError``."""
         what = f"{method} {path.partition('?')[0]}"
         with _translate_errors(what, limit):
             response = self._send(method, path, limit, params, headers=headers)
@@ -156,8 +156,10 @@ class HttpSession:
 
 
 class TransferAwareSocket(socket.socket):
-    """Unix socket whose read limit does not count the time in which answers arrive, be it on another connection: over a
-    slow connection an answer waits behind the others."""
+    """Unix socket whose read timeout excludes time spent receiving responses, even on other connections.
+
+    On a slow link, a response queues behind the others.
+    """
 
     def __init__(self, counter: Counter) -> None:
         super().__init__(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -184,8 +186,10 @@ class TransferAwareSocket(socket.socket):
 
 
 def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> bytes:
-    """Reads the body with one deadline for all of it, not counting the time in which it arrives: the read limit of
-    the socket starts anew with every byte."""
+    """Reads the body under a single deadline that excludes transfer time.
+
+    The socket's own timeout restarts with every byte.
+    """
     parts: list[bytes] = []
     connection, compressed = _socket_of(response), is_compressed(response.headers)
     while True:
@@ -201,14 +205,14 @@ def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> byte
 
 
 def _socket_of(response: BaseHTTPResponse) -> socket.socket | None:
-    """Returns the socket under an answer that has not been read to its end, else ``None``."""
+    """Returns the socket of a response that has not been fully read, else ``None``."""
     reader = getattr(getattr(response, "_fp", None), "fp", None)
     sock = getattr(getattr(reader, "raw", None), "_sock", None)
     return sock if isinstance(sock, socket.socket) else None
 
 
 class ResponseStream:
-    """Raw bytes of an endless answer, which another thread can end."""
+    """Raw bytes of a streaming response. Another thread can shut it down."""
 
     def __init__(self, response: BaseHTTPResponse) -> None:
         self._response = response
@@ -217,12 +221,12 @@ class ResponseStream:
         self._reader: Any = parsed.fp
         self._socket = _socket_of(response)
         self._buffered = True
-        """True while bytes may wait that were read together with the answer's head."""
+        """True while bytes that were read along with the headers may still be buffered."""
         self.chunked: bool = bool(parsed.chunked)
-        """True for a body in chunks; any other ends with the connection, or after ``length`` bytes."""
+        """True for a chunked body; any other ends with the connection, or after ``length`` bytes."""
         self.length: int | None = parsed.length
         if self._socket is not None:
-            self._socket.settimeout(None)  # a quiet stream is no fault
+            self._socket.settimeout(None)  # an idle stream is not an error
 
     def read(self) -> bytes:
         """Waits for bytes and returns them; ``b""`` at the end. Raises ``OSError``."""
@@ -249,7 +253,7 @@ class ResponseStream:
         if self._socket is None:
             return b""
         if self._buffered:
-            # The buffered reader cannot tell the end from nothing; the socket can.
+            # The buffered reader cannot distinguish EOF from no data; the socket can.
             if data := bytes(self._reader.read1(64 * 1024)):
                 return data
             self._buffered = False
@@ -259,13 +263,13 @@ class ResponseStream:
             return None
 
     def shutdown(self) -> None:
-        """Ends a ``read`` of another thread at once."""
+        """Interrupts a ``read`` in another thread."""
         if self._socket is not None:
             with contextlib.suppress(OSError):
                 self._socket.shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
-        """Drops the connection; from the reading thread only."""
+        """Closes the connection. Call only from the reading thread."""
         with contextlib.suppress(Exception):
             self._response.close()
 
@@ -281,7 +285,7 @@ def _translate_errors(what: str, limit: float) -> Iterator[None]:
 
 
 def translate(error: Exception, what: str, limit: float) -> BackendError:
-    """Translates an error of urllib3 or the socket."""
+    """Translates a urllib3 or socket error."""
     import urllib3
 
     timeouts = (urllib3.exceptions.TimeoutError, TimeoutError)

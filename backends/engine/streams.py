@@ -1,5 +1,7 @@
-"""Streams of events, logs and stats: each read on a thread and consumed by a task. Logs and stats have a thread each
-while they are open; event streams, which are always open and mostly quiet, share one."""
+"""Event, log and stats streams, each read on a thread and consumed by a task.
+
+Each open log or stats stream has its own thread. Event streams, which are always open and mostly idle, share one.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +24,14 @@ from backends.model import Event, EventSource
 from backends.wire import decode
 
 _T = TypeVar("_T")
-#: Maximum of items in one batch: handling them blocks the loop, and every key.
+#: Maximum items per batch: processing a batch blocks the event loop, and with it keyboard input.
 MAX_BATCH_SIZE = 4_000
-#: Maximum bytes of log lines that wait for their reader.
+#: Maximum bytes of log lines queued for the consumer.
 CHANNEL_BYTES = 16 * 1024 * 1024
 
 
 class Overflow(Exception):
-    """Error of a full channel that may not drop items."""
+    """The channel is full and must not drop items."""
 
 
 def _log_bytes(items: Iterable[object]) -> int:
@@ -37,9 +39,11 @@ def _log_bytes(items: Iterable[object]) -> int:
 
 
 class Channel(Generic[_T]):
-    """Queue of at most ``capacity`` items between a thread and the loop that created it. ``dropping`` removes the
-    oldest of too many, and counts them; otherwise ``put`` raises ``Overflow``. Log lines are also limited to
-    ``CHANNEL_BYTES``."""
+    """Bounded queue from a thread to the event loop that created it.
+
+    Above ``capacity`` items, a ``dropping`` channel discards and counts the oldest; otherwise ``put`` raises
+    ``Overflow``. Log lines are also limited to ``CHANNEL_BYTES``.
+    """
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
         self._loop = asyncio.get_running_loop()
@@ -53,7 +57,7 @@ class Channel(Generic[_T]):
         self._error: BaseException | None = None
 
     def put(self, items: Sequence[_T]) -> None:
-        """Adds items; from the thread. Raises ``Overflow``."""
+        """Adds items; called from the producer thread. Raises ``Overflow``."""
         if not items:
             return
         with self._lock:
@@ -70,7 +74,10 @@ class Channel(Generic[_T]):
             self._wake()
 
     def end(self, error: BaseException | None = None) -> None:
-        """Ends the channel; ``error`` is raised to the consumer after the remaining items. The first call counts."""
+        """Ends the channel; ``error`` is raised to the consumer after the remaining items.
+
+        Only the first call has an effect.
+        """
         with self._lock:
             if self._ended:
                 return
@@ -78,9 +85,9 @@ class Channel(Generic[_T]):
         self._wake()
 
     async def get(self) -> tuple[list[_T], int] | None:
-        """Waits for items; returns up to ``LARGEST``, and how many were dropped before them; ``None`` at the end.
+        """Waits for items; returns up to ``MAX_BATCH_SIZE`` and the number dropped before them, or ``None`` at the end.
 
-        Raises the error given to ``end``.
+        Raises the error passed to ``end``.
         """
         while True:
             with self._lock:
@@ -97,7 +104,7 @@ class Channel(Generic[_T]):
                     raise self._error
                 if self._ended:
                     return None
-                # Only who waits is woken.
+                # The producer wakes the consumer only while it is waiting.
                 self._woken = False
                 self._ready.clear()
             await self._ready.wait()
@@ -106,19 +113,18 @@ class Channel(Generic[_T]):
         try:
             self._loop.call_soon_threadsafe(self._ready.set)
         except RuntimeError:
-            pass  # the loop has ended, and with it everyone who could be waiting
+            pass  # the event loop is closed, so nothing is waiting
 
 
 class EventParser:
-    """Parser of one engine's events. A malformed line becomes a gap mark, since a replay would bring the same line
-    again."""
+    """Parses one engine's events. A malformed line becomes a gap marker, since a replay would return the same line."""
 
     def __init__(self, node_id: str, clock: Callable[[], float]) -> None:
         self._node_id, self._clock = node_id, clock
         self._lines = LineSplitter()
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Event]:
-        """Returns the events of all whole lines."""
+        """Returns the events of all complete lines."""
         whole = self._lines.feed(data)
         if not whole:
             return []
@@ -128,7 +134,7 @@ class EventParser:
             return [event for line in whole.split(b"\n") if line.strip() for event in self._parse_line(line)]
 
     def finish(self) -> list[Event]:
-        """Returns nothing: half a line is no event."""
+        """Discards an incomplete last line."""
         return []
 
     def _parse_line(self, line: bytes) -> list[Event]:
@@ -149,13 +155,13 @@ class EventParser:
 
 
 class SampleParser:
-    """Parser of stats samples, and of a pull's progress, as plain JSON."""
+    """Parses stats samples and pull progress as plain JSON."""
 
     def __init__(self) -> None:
         self._lines = LineSplitter()
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Json]:
-        """Returns the samples of all whole lines. Raises ``BadAnswer``."""
+        """Returns the samples of all complete lines. Raises ``BadResponse``."""
         whole = self._lines.feed(data)
         try:
             return [msgspec.json.decode(line) for line in whole.split(b"\n") if line.strip()]
@@ -163,7 +169,7 @@ class SampleParser:
             raise BadResponse("The engine sent a line that is not JSON.", original=str(error)) from error
 
     def finish(self) -> list[Json]:
-        """Returns nothing: half a line is no sample."""
+        """Discards an incomplete last line."""
         return []
 
 
@@ -171,28 +177,30 @@ _B = TypeVar("_B")
 _P = TypeVar("_P", covariant=True)
 #: Maximum seconds to wait for a stream's thread, which ends within milliseconds once its socket is shut down.
 _JOIN_TIMEOUT = 1.0
-#: Minimum seconds between two batches: a thousand pieces a second need not wake their reader a hundred times.
+#: Minimum seconds between batches, so that a busy stream does not wake its consumer for every few items.
 BATCH_INTERVAL = 0.03
-#: Seconds between two reads of events that never stop: waking for each costs more than decoding it.
+#: Seconds between reads of a continuous event stream: waking up for each event costs more than decoding it.
 READ_INTERVAL = 0.05
-#: The same after so many bytes in one go.
+#: The read interval after at least this many bytes were read at once.
 FLOOD_READ_INTERVAL, _FLOOD_BYTES = 0.2, 20_000
-#: Seconds of such rests that are skipped first, so that a short burst is read at once.
+#: Seconds of pauses that are skipped first, so that a short burst is read without delay.
 _BURST_ALLOWANCE = 1.5
-#: Bytes that may have filled a socket (on Linux it holds 33 kB at least), and the seconds in which the engine
-#: then sends what it held back.
+#: Bytes at which the socket buffer may have been full (on Linux it holds at least 33 kB), and the seconds that the
+#: engine then needs to send what it held back.
 _FULL_BUFFER_BYTES, _REFILL_DELAY = 24_000 if sys.platform == "linux" else 8_000, 0.004
 #: Bytes after which other streams get their turn.
 _MAX_BYTES_PER_TURN = 256_000
-#: Maximum of waiting events: at a thousand a second, 20 s without a reader.
+#: Maximum queued events: 20 s without a consumer at a thousand events per second.
 EVENT_CAPACITY = 20_000
 LOG_CAPACITY = 50_000
 STATS_CAPACITY = 60
 
 
 class ReadThrottle:
-    """Pace at which an event stream is read. It never rests while the engine may be waiting for room: an engine drops
-    the events of a reader that falls behind."""
+    """Paces the reads of an event stream.
+
+    It never pauses while the socket buffer may be full, because the engine drops events for a reader that falls behind.
+    """
 
     def __init__(self) -> None:
         self.until = 0.0
@@ -200,7 +208,7 @@ class ReadThrottle:
         self._next_read, self._size = 0.0, 0
 
     def record_read(self, size: int, now: float) -> None:
-        """Notes that ``size`` bytes were there, and have been read."""
+        """Records that ``size`` bytes were available and have been read."""
         self._size += size
         if size >= _FULL_BUFFER_BYTES:
             self.until = now + _REFILL_DELAY
@@ -212,24 +220,26 @@ class ReadThrottle:
 
 
 class Parser(Protocol[_P]):
-    """Parser of a body's bytes into items."""
+    """Parses the bytes of a body into items."""
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
-        """Returns the items that are complete. ``ends`` are the positions in ``data`` at which the engine's pieces
-        end."""
+        """Returns the complete items. ``ends`` are the offsets in ``data`` at which HTTP chunks end."""
 
     def finish(self) -> Sequence[_P]:
-        """Returns the remaining items when the body has ended on purpose."""
+        """Returns the remaining items after the body has ended cleanly."""
 
 
 class StreamOpener(Protocol):
-    """Opens an answer that does not end soon, as ``HttpSession.stream`` does."""
+    """Opens a streaming response, like ``HttpSession.stream``."""
 
     def __call__(self, path: str, *, limit: float, params: Mapping[str, str]) -> ResponseStream: ...
 
 
 class Reader(Generic[_T]):
-    """Thread of one stream, feeding its channel. ``endless`` makes even a proper end a loss."""
+    """Reads one stream on a thread and feeds its channel.
+
+    With ``endless``, even a clean end counts as a lost connection.
+    """
 
     def __init__(
         self,
@@ -259,7 +269,10 @@ class Reader(Generic[_T]):
         self._throttle = ReadThrottle()
 
     async def open(self) -> None:
-        """Starts the thread; returns once the engine has accepted. Raises its refusal."""
+        """Starts the thread and returns once the engine has accepted the request.
+
+        Raises the engine's error otherwise.
+        """
         THREAD_POOL.run(self._run)
         await self._opened
 
@@ -273,7 +286,7 @@ class Reader(Generic[_T]):
         self._channel.end(error)
 
     async def join(self) -> None:
-        """Waits briefly for the thread's end."""
+        """Waits briefly for the thread to end."""
         try:
             async with asyncio.timeout(_JOIN_TIMEOUT):
                 await self._done.wait()
@@ -324,7 +337,7 @@ class Reader(Generic[_T]):
             self._throttle.record_read(size, time.monotonic())
             return True
 
-        # The rests of all streams pass at the same time: together they hold up another one no longer than one does.
+        # The pauses of all streams overlap, so together they delay another stream no longer than a single one does.
         if not self._stopping and (pause := self._throttle.until - time.monotonic()) > 0:
             time.sleep(pause)
         keep_reading: list[bool] = []
@@ -335,7 +348,7 @@ class Reader(Generic[_T]):
         self._close(self._error)
 
     def _catch_error(self, work: Callable[[], object]) -> BaseException | None:
-        """Runs ``work`` and returns its error in words, if any."""
+        """Runs ``work`` and returns its exception as a ``BackendError``, or ``None``."""
         try:
             work()
         except Overflow:
@@ -349,21 +362,23 @@ class Reader(Generic[_T]):
     def _close(self, error: BaseException | None) -> None:
         with self._lock:
             response, self._response = self._response, None
-            # After this, stop() must not touch the descriptor, which may be another's.
+            # After this, stop() must not touch the descriptor, which may have been reused.
             if response is not None:
                 response.close()
         self._channel.end(error)
         self._call_in_loop(self._done.set)
 
     def _read(self, response: ResponseStream) -> None:
-        """Reads to the end; raises ``Disconnected`` for an unexpected one."""
+        """Reads to the end of the stream; raises ``Disconnected`` if the end is unexpected."""
         keep_reading = self._finish() if self._left == 0 else True
         while keep_reading:
             keep_reading = self._handle_data(response.read())
 
     def _handle_data(self, data: bytes) -> bool:
-        """Handles read bytes, ``b""`` at the connection's end; returns whether there is more to come. Raises
-        ``Disconnected`` for an unexpected end."""
+        """Handles received bytes (``b""`` at EOF) and returns whether more will follow.
+
+        Raises ``Disconnected`` for an unexpected end.
+        """
         if self._stopping:
             return False
         if not data:
@@ -392,7 +407,7 @@ class Reader(Generic[_T]):
         try:
             self._loop.call_soon_threadsafe(callback, *arguments)
         except RuntimeError:
-            pass  # the loop has ended, and nobody waits any more
+            pass  # the event loop is closed, so nothing is waiting
 
     def _accept(self) -> None:
         if not self._opened.done():
@@ -405,8 +420,10 @@ class Reader(Generic[_T]):
 
 
 class Batches(Generic[_T, _B]):
-    """Consumer's side of a channel as an iterator; ``shape`` makes a batch of items and the number of dropped ones. A
-    single item is delivered at once; those within ``GATHER`` seconds after it, in one batch."""
+    """Async iterator over a channel; ``shape`` builds a batch from the items and the number dropped.
+
+    The first item is delivered immediately, and those within the next ``BATCH_INTERVAL`` seconds as one batch.
+    """
 
     def __init__(self, channel: Channel[_T], shape: Callable[[list[_T], int], _B]) -> None:
         self._channel, self._shape = channel, shape

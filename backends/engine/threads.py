@@ -1,7 +1,7 @@
-"""Daemon threads that all engines share: some for blocking calls, and one that reads all event streams.
+"""Daemon threads shared by all engines: a pool for blocking calls, and one thread that reads all event streams.
 
-300 engines with a few idle threads each would be a thousand. ``concurrent.futures`` joins its threads when the
-interpreter exits, so that one hung engine would keep the program from ending.
+With a few idle threads each, 300 engines would need a thousand. ``concurrent.futures`` is not used because it joins its
+threads at interpreter exit, so one hung engine would block the exit.
 """
 
 from __future__ import annotations
@@ -20,8 +20,7 @@ IDLE_TIMEOUT = 5.0
 
 
 class ThreadPool:
-    """Pool of as many threads as there is work at once: no work waits for other work, and its callers limit its
-    amount."""
+    """Thread pool that grows on demand, so work is never queued. Callers limit their own concurrency."""
 
     def __init__(self, name: str = "engine", idle: float = IDLE_TIMEOUT) -> None:
         self._name, self._idle_timeout = name, idle
@@ -64,18 +63,17 @@ THREAD_POOL = ThreadPool()
 class PolledStream(Protocol):
     """Stream on a non-blocking socket."""
 
-    def fileno(self) -> int:
-        """Returns the descriptor."""
+    def fileno(self) -> int: ...
 
     def on_readable(self) -> bool:
         """Reads the available bytes; returns whether to keep polling. Must not raise."""
 
     def on_unregistered(self) -> None:
-        """Notes that polling has ended, and the descriptor may be closed. Must not raise."""
+        """Called when polling has ended and the descriptor may be closed. Must not raise."""
 
 
 class StreamPoller:
-    """Thread that reads all its streams; begins with the first stream and ends with the last."""
+    """Reads many streams on one thread, which starts with the first stream and ends with the last."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -83,11 +81,11 @@ class StreamPoller:
         self._wake_writer: socket.socket | None = None
 
     def add(self, stream: PolledStream) -> None:
-        """Reads a stream from now on; thread-safe."""
+        """Starts polling a stream; thread-safe."""
         with self._lock:
             self._new.append(stream)
             if self._wake_writer is not None:
-                with contextlib.suppress(BlockingIOError):  # it has enough wake-ups waiting
+                with contextlib.suppress(BlockingIOError):  # enough wake-ups are already pending
                     self._wake_writer.send(b"x")
                 return
             self._wake_writer, wake_reader = socket.socketpair()
@@ -120,7 +118,7 @@ class StreamPoller:
                     self._wake_writer = None
                     return False
             for stream in new:
-                # Bytes that came together with the answer's head are read already: the selector would not report them.
+                # Bytes that arrived with the response headers are already buffered: the selector would not report them.
                 if stream.on_readable():
                     selector.register(stream.fileno(), selectors.EVENT_READ, stream)
                 else:

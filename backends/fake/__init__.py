@@ -11,7 +11,7 @@ import logging
 from backends.fake.server import FakeServer
 from backends.fake.threaded import ThreadedFakeServer
 
-# Without a handler of ours, logging would write to the user's screen.
+# Without a handler, logging would write to the user's screen.
 logging.getLogger(__name__).addHandler(logging.NullHandler())
 
 __all__ = ["FakeServer", "ThreadedFakeServer"]

@@ -16,16 +16,16 @@ from backends.fake.world import FakeHost, World
 
 @dataclass(eq=False)
 class Flood:
-    """Speed of followed logs: ``rate`` lines a second, 0 for their own pace."""
+    """Rate of followed logs in lines per second; 0 is their normal rate."""
 
     rate: float = 0.0
     sent: int = 0
-    """Total of lines sent beyond their own pace."""
+    """Total number of lines sent above the normal rate."""
 
 
 @dataclass(eq=False)
 class RequestCounters:
-    """Requests by path, with ``{id}`` in the place of names, and the bytes of their answers."""
+    """Request counts and response bytes by path, with names replaced by ``{id}``."""
 
     requests: dict[str, int] = field(default_factory=dict)
     bytes: dict[str, int] = field(default_factory=dict)
@@ -35,7 +35,7 @@ class RequestCounters:
         return sum(self.requests.values())
 
     def record(self, path: str, size: int = 0, *, request: bool = False) -> None:
-        """Counts one request, or ``size`` more bytes of its answer."""
+        """Counts a request, or ``size`` more bytes of its response."""
         if request:
             self.requests[path] = self.requests.get(path, 0) + 1
         self.bytes[path] = self.bytes.get(path, 0) + size
@@ -47,19 +47,19 @@ class RequestCounters:
 
 @dataclass(eq=False)
 class Api:
-    """Environment of the handlers."""
+    """Context passed to every handler."""
 
     world: World
     host: FakeHost
     orchestrator: Orchestrator
     rollouts: Rollouts
     start_standalone: Callable[[str, str], Awaitable[str]]
-    """Starts the engine of a machine outside of the swarm, by name and address; returns the path of its socket."""
+    """Starts the engine of a host outside the swarm, given its name and address. Returns its socket path."""
     flood: Flood = field(default_factory=Flood)
     counters: RequestCounters = field(default_factory=RequestCounters)
 
     def require_manager(self) -> None:
-        """Raises ``HttpError`` 503 or 500 where this engine cannot speak for a swarm."""
+        """Raises ``HttpError`` 503 or 500 unless this engine is a manager with quorum."""
         node = self.world.nodes.get(self.host.node_id)
         if self.host.info.get("Swarm", {}).get("LocalNodeState") == "locked":
             raise HttpError(503, LOCKED)
@@ -76,8 +76,10 @@ _ROUTES: list[tuple[str, re.Pattern[str], str, Handler, bool]] = []
 
 
 def route(method: str, path: str, *, manager: bool = False) -> Callable[[Handler], Handler]:
-    """Registers a handler for ``path``, in which ``{name}`` stands for one name or ID (images may have ``/``).
-    ``manager`` refuses requests to engines that cannot speak for a swarm."""
+    """Registers a handler for ``path``, where ``{name}`` matches a name or ID (images may contain ``/``).
+
+    With ``manager``, requests are rejected unless the engine is a manager with quorum.
+    """
     pattern = re.compile("^" + re.sub(r"\{image\}", "(.+)", re.sub(r"\{(?!image)\w+\}", "([^/]+)", path)) + "$")
 
     def register(handler: Handler) -> Handler:

@@ -1,4 +1,4 @@
-"""Texts that attack a terminal, a markup parser or a layout; the ``hostile`` scenario is made of them."""
+"""Strings that attack a terminal, markup parser or layout; used by the ``hostile`` scenario."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Events of one engine: a replay ring as the real one has, and the present listeners."""
+"""Events of one engine: a replay buffer like the real engine's, and the current subscribers."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class Bus:
             tap(event)
 
     def replay(self, since_nano: int) -> list[Obj]:
-        """Returns the remembered events from ``since_nano`` on, that moment included, as the real engine does."""
+        """Returns the buffered events from ``since_nano`` on (inclusive), as the real engine does."""
         return [e for e in self.buffer if e["timeNano"] >= since_nano]
 
     def subscribe(self) -> Subscription:

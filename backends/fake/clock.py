@@ -11,13 +11,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 _LOG = logging.getLogger(__name__)
-#: Time on the screens of the design: 24 November 2026, 14:32:07 UTC.
+#: Fixed time for screenshots and tests: 24 November 2026, 14:32:07 UTC.
 FIXED_TIME = 1795530727.5
 
 
 @dataclass
 class FixedClock:
-    """Clock that stands still until it is advanced: for screenshots and tests. Call it like ``time.time``."""
+    """Clock that moves only when advanced; for screenshots and tests. Call it like ``time.time``."""
 
     at: float = FIXED_TIME
 
@@ -67,7 +67,7 @@ class Schedule:
                 try:
                     self._run_until(loop.time() - offset)
                 except Exception:
-                    # a failing step must not end the simulation; ``advance`` lets tests see it
+                    # A failing step must not stop the simulation. Tests use ``advance``, which lets it propagate.
                     _LOG.exception("a step of the simulation failed")
                     continue
                 self._changed.clear()

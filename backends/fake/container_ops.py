@@ -1,4 +1,4 @@
-"""Changes of containers, with their events."""
+"""Container state changes and the events they emit."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def start(world: World, host: FakeHost, container: Obj) -> None:
 
 
 def die(world: World, host: FakeHost, container: Obj, code: int, error: str = "") -> None:
-    """Ends a container as if its first process had."""
+    """Stops a container as if its main process had exited."""
     state = container["State"]
     state.update(
         Status="exited", Running=False, Paused=False, Pid=0, ExitCode=code, Error=error, FinishedAt=world.stamp()
@@ -49,7 +49,7 @@ def die(world: World, host: FakeHost, container: Obj, code: int, error: str = ""
 
 
 def kill(world: World, host: FakeHost, container: Obj, signal: str = "SIGKILL") -> None:
-    """Sends a signal, which may end the container. Raises ``HttpError`` 409 where it does not run."""
+    """Sends a signal, which may stop the container. Raises ``HttpError`` 409 if it is not running."""
     if not container["State"]["Running"]:
         raise HttpError(
             409, f"cannot kill container: {container['Id'][:12]}: container {container['Id']} is not running"
@@ -116,7 +116,7 @@ def set_health(world: World, host: FakeHost, container: Obj, health: str, output
 
 
 def probe(world: World, host: FakeHost, container: Obj) -> None:
-    """Reports a health check without a new result: the engine has events for every such exec."""
+    """Emits the exec events of a health check whose result is unchanged, as the engine does."""
     command = " ".join((container["Config"].get("Healthcheck") or {}).get("Test", ["CMD", "true"])[1:])
     key = hex_id(f"exec/{container['Id']}/{world.index}/{world.random.random()}")
     world.emit_container(host, container, f"exec_create: {command}", execID=key)
@@ -125,7 +125,7 @@ def probe(world: World, host: FakeHost, container: Obj) -> None:
 
 
 def connect(world: World, host: FakeHost, network: Obj, container: Obj, settings: Obj) -> None:
-    """Connects a container to a network. Raises ``HttpError``, in the words of the engine."""
+    """Connects a container to a network. Raises ``HttpError`` with the engine's messages."""
     name, overlay = network["Name"], network["Driver"] == "overlay"
     if name in container["NetworkSettings"]["Networks"]:
         raise HttpError(403, f"endpoint with name {container['Name'][1:]} already exists in network {name}")
@@ -149,7 +149,7 @@ def connect(world: World, host: FakeHost, network: Obj, container: Obj, settings
 
 
 def disconnect(world: World, host: FakeHost, network: Obj, container: Obj) -> None:
-    """Disconnects a container from a network. Raises ``HttpError`` 500 where it is not on it."""
+    """Disconnects a container from a network. Raises ``HttpError`` 500 if it is not connected."""
     name = network["Name"]
     if container["NetworkSettings"]["Networks"].pop(name, None) is None:
         raise HttpError(500, f"container {container['Id']} is not connected to network {name}")

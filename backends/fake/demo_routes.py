@@ -1,4 +1,4 @@
-"""Routes of the demo's machines, derived from the addresses of its nodes, since there are no real ones."""
+"""Routes of the demo hosts, derived from the node addresses."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from backends.api import Cluster
 from backends.routes import KnownRoutes, NodeRoutes, machine_of
 from backends.routes_text import HostInterface, RouteLine, RouteTable
 
-#: Interfaces of the demo's machines beside their common network: (node or empty for all, interface, subnet).
+#: Interfaces in addition to the shared network: (node, or empty for all; interface; subnet).
 _EXTRA_INTERFACES = (("manager-1", "vpn0", "192.168.40.0/22"), ("", "eth0.120", "10.20.120.0/24"))
-#: Prefix length of their addresses.
+#: Prefix length of the node addresses.
 _PREFIX_LENGTH = 16
 
 

@@ -1,4 +1,4 @@
-"""Who has which address on the networks of the made-up swarm, and which names lead there."""
+"""Address ownership and name resolution on the simulated swarm's networks."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ class FakeEndpoint(NamedTuple):
 
 
 class EndpointIndex:
-    """All ends of the nodes that are up, as their kernels have them."""
+    """All endpoints on the nodes that are up, as their kernels see them."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self.by_network: dict[str, dict[str, FakeEndpoint]] = defaultdict(dict)
         """By network and address."""
         self.virtual: dict[tuple[str, str], Obj] = {}
-        """Service by network and virtual address."""
+        """Service by network and virtual IP."""
         self._by_name: dict[tuple[str, str], Obj] = {}
         """Service by network and name or alias."""
         up = [host for host in world.hosts.values() if is_up(world, host)]
@@ -50,11 +50,11 @@ class EndpointIndex:
                     self._by_name.setdefault((entry["Target"], name), service)
 
     def has(self, network: str, address: str) -> bool:
-        """Tells whether anybody has an address on a network."""
+        """Returns whether an address is in use on a network."""
         return address in self.by_network[network] or (network, address) in self.virtual
 
     def targets(self, network: str, service: Obj) -> list[str]:
-        """Returns the addresses of a service's tasks that take requests."""
+        """Returns the addresses of a service's tasks that accept requests."""
         addresses = []
         for endpoint in self.by_network[network].values():
             labels = endpoint.container["Config"]["Labels"] if endpoint.container is not None else {}
@@ -66,7 +66,7 @@ class EndpointIndex:
         return addresses
 
     def resolve(self, container: Obj, name: str) -> list[str]:
-        """Returns what docker's name server answers a container; nothing for a name that it does not know."""
+        """Resolves a name as Docker's embedded DNS server would for a container; empty if the name is unknown."""
         for network in (one["NetworkID"] for one in container["NetworkSettings"]["Networks"].values()):
             service = self._by_name.get((network, name.removeprefix("tasks.")))
             if service is not None and (targets := self.targets(network, service)):
@@ -85,12 +85,12 @@ def _names(container: Obj, network: str) -> Iterator[str]:
 
 
 def is_up(world: World, host: FakeHost) -> bool:
-    """Tells whether a machine runs."""
+    """Returns whether a host is running."""
     return host.node_id not in world.nodes or world.nodes[host.node_id]["Status"]["State"] != "down"
 
 
 def endpoint_index(world: World) -> EndpointIndex:
-    """Returns the ends of a world as it is now."""
+    """Returns the current endpoints of a world; cached until it changes."""
     return _cached_index(world, world.changes)
 
 

@@ -13,7 +13,7 @@ _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 
 
 def swarm_id(seed: str, head: str = "") -> str:
-    """Returns an ID as swarmkit creates them: 25 digits to base 36, beginning with ``head``."""
+    """Returns a swarmkit-style ID: 25 base-36 digits, starting with ``head``."""
     number = int.from_bytes(hashlib.sha256(seed.encode()).digest(), "big")
     digits = ""
     while len(digits) < 25:
@@ -23,7 +23,7 @@ def swarm_id(seed: str, head: str = "") -> str:
 
 
 def hex_id(seed: str, head: str = "", length: int = 64) -> str:
-    """Returns an ID as of containers, endpoints, images and local networks, beginning with ``head``."""
+    """Returns a hex ID starting with ``head``, as used for containers, endpoints, images and local networks."""
     return (head + hashlib.sha256(seed.encode()).hexdigest())[:length]
 
 
@@ -33,7 +33,7 @@ def mac(address: str) -> str:
 
 
 def parse_time(text: str, now: float) -> float | None:
-    """Parses seconds with fraction, RFC 3339, or a span before now (``10m``) into seconds since the epoch."""
+    """Parses a Unix timestamp, RFC 3339 or a duration before now (``10m``) into seconds since the epoch."""
     if not text or text == "0":
         return None
     try:
@@ -47,7 +47,7 @@ def parse_time(text: str, now: float) -> float | None:
 
 
 def parse_time_ns(text: str, now: float) -> int | None:
-    """Parses the same into nanoseconds, all nine digits kept."""
+    """Like ``parse_time``, but returns nanoseconds with all nine digits."""
     whole, _, fraction = text.partition(".")
     if whole.isdigit() and (fraction.isdigit() or not fraction):
         return int(whole) * 1_000_000_000 + int((fraction + "000000000")[:9]) or None
@@ -66,7 +66,7 @@ def strip_empty(value: object) -> object:
 
 
 def equivalent(first: object, second: object) -> bool:
-    """Tells whether a task created from one of these task templates can stay for the other."""
+    """Returns whether two task templates are equivalent, so that a task need not be replaced."""
     return first == second or strip_empty(first) == strip_empty(second)
 
 

@@ -1,4 +1,4 @@
-"""Simulated faults: an engine that hangs, fails, lies or hangs up."""
+"""Simulated faults: an engine that hangs, fails, sends garbage or disconnects."""
 
 from __future__ import annotations
 
@@ -11,10 +11,12 @@ FaultKind = Literal["hang", "error", "malformed", "cut", "refuse", "undecided"]
 
 @dataclass(slots=True)
 class InjectedFault:
-    """Kind of fault: ``hang`` never answers, ``error`` answers 500, ``malformed`` answers something else than JSON,
-    ``cut`` closes in the middle of the answer, ``refuse`` closes without one, ``undecided`` costs the managers their
-    majority during the change: it is refused, and applied when the majority is back. ``times`` counts down; ``None`` is
-    for ever."""
+    """A fault injected into requests.
+
+    ``hang`` never responds, ``error`` returns 500, ``malformed`` returns invalid JSON, ``cut`` closes mid-response and
+    ``refuse`` closes without responding. With ``undecided`` the managers lose quorum during the change: it is rejected,
+    then applied when quorum returns. ``times`` counts down; ``None`` is unlimited.
+    """
 
     kind: FaultKind
     times: int | None = None
@@ -22,7 +24,7 @@ class InjectedFault:
 
 
 class Faults:
-    """Faults by the beginning of a path, e.g. ``/containers/json``; ``/`` applies to all."""
+    """Faults by path prefix, e.g. ``/containers/json``; ``/`` applies to all."""
 
     def __init__(self) -> None:
         self._by_path: dict[str, InjectedFault] = {}
@@ -39,7 +41,7 @@ class Faults:
         self._released = asyncio.Event()
 
     def take(self, path: str) -> InjectedFault | None:
-        """Returns the fault of this request, counted down."""
+        """Returns the fault for a request path and decrements its count."""
         prefix = max((p for p in self._by_path if path.startswith(p)), key=len, default=None)
         if prefix is None:
             return None

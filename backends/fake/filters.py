@@ -1,4 +1,4 @@
-"""Filters of listings: values of one key are alternatives, all keys must match."""
+"""List filters: values of one key are alternatives, and all keys must match."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Test = Callable[[Obj, str], bool]
 
 
 def label(labels: Mapping[str, str] | None, selector: str) -> bool:
-    """Tells whether labels have ``key`` or ``key=value``."""
+    """Returns whether the labels match ``key`` or ``key=value``."""
     key, equals, value = selector.partition("=")
     actual = (labels or {}).get(key)
     return actual is not None and (not equals or actual == value)
@@ -24,13 +24,13 @@ def _has_prefix(text: str, prefix: str) -> bool:
 
 
 def matcher(filters: Filters, tests: Mapping[str, Test]) -> Callable[[Obj], bool]:
-    """Returns a test for all of ``given``; raises ``HttpError`` 400 for a filter that this listing lacks."""
+    """Returns a predicate for ``filters``. Raises ``HttpError`` 400 for an unsupported filter."""
     for key in filters:
         if key not in tests:
             raise HttpError(400, f"invalid filter '{key}'")
 
     def matches(obj: Obj) -> bool:
-        # all of several labels must match; for any other key one of the values is enough
+        # All labels must match; for other keys, any one value is enough.
         return all(
             (all if key == "label" else any)(tests[key](obj, value) for value in values)
             for key, values in filters.items()
@@ -72,7 +72,7 @@ def task_tests(world: World) -> dict[str, Test]:
 
 
 def up_to_date(world: World, task: Obj) -> bool:
-    """Tells whether a task runs its service's present spec."""
+    """Returns whether a task runs its service's current spec."""
     service = world.services.get(task.get("ServiceID", ""))
     return service is not None and equivalent(service["Spec"]["TaskTemplate"], task["Spec"])
 
@@ -134,7 +134,7 @@ def stored_tests(kind: str) -> dict[str, Test]:
 
 
 def event_matches(filters: Filters, event: Obj) -> bool:
-    """Returns the tests of ``GET /events``."""
+    """Returns whether an event matches the filters of ``GET /events``."""
     actor = event["Actor"]
     attributes = actor["Attributes"]
 

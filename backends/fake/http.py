@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 @dataclass(slots=True)
 class HttpRequest:
-    """Request; ``path`` is without the version prefix, ``gone`` is set when the client has hung up."""
+    """Request. ``path`` excludes the version prefix; ``gone`` is set when the client disconnects."""
 
     method: str
     path: str
@@ -52,7 +52,7 @@ class HttpRequest:
 
 
 class HttpError(Exception):
-    """Error answer in the engine's form ``{"message": …}``."""
+    """Error response in the engine's format, ``{"message": …}``."""
 
     def __init__(self, status: int, message: str) -> None:
         super().__init__(message)
@@ -61,7 +61,7 @@ class HttpError(Exception):
 
 @dataclass(slots=True)
 class HttpResponse:
-    """Complete answer."""
+    """Complete response."""
 
     status: int = 200
     body: bytes = b""
@@ -71,7 +71,7 @@ class HttpResponse:
 
 @dataclass(slots=True)
 class Stream:
-    """Chunked answer; headers are sent at once, each item is one chunk."""
+    """Chunked response. Headers are sent immediately, and each item is one chunk."""
 
     parts: AsyncIterator[bytes]
     type: str = "application/json"
@@ -79,7 +79,7 @@ class Stream:
 
 @dataclass(slots=True)
 class Hijack:
-    """Hijacked connection; ``run`` writes even the status line."""
+    """Hijacked connection; ``run`` writes everything, including the status line."""
 
     run: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 

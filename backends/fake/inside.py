@@ -1,4 +1,4 @@
-"""The program that looks into the networks of a node, simulated: it answers from the made-up swarm."""
+"""Simulated network probe, which responds with data from the simulated swarm."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 _LOG = logging.getLogger(__name__)
 _T = TypeVar("_T")
-#: Part of the time that a silent address really takes.
+#: Fraction of a timeout that the simulation actually waits.
 _TIME_SCALE = 0.25
 _DOCKER_DNS = "127.0.0.11"
 _CONNECTING, _CLOSED = 2, 6
@@ -48,12 +48,12 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 
 @dataclass(eq=False)
 class Sniffer:
-    """One who hears the packets of overlays at a node; with ``marks`` so many marked ones instead."""
+    """Sniffs overlay packets on a node or, if ``marks`` is set, waits for that many marked packets."""
 
     marks: int = 0
     captured: Counter[tuple[str, str, str, str]] = field(default_factory=Counter)
     last: float = 0.0
-    """When something was sent from or to there; 0 for never."""
+    """Time of the last packet to or from the node; 0 if there was none."""
 
 
 class FakeInside:
@@ -72,7 +72,7 @@ class FakeInside:
         return await self._responses.get()
 
     async def write(self, data: bytes) -> None:
-        """Takes questions; the program itself, which comes first, is not run."""
+        """Accepts requests. The probe's source code, which is sent first, is ignored."""
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
                 task = asyncio.create_task(self._respond(json.loads(line)))
@@ -100,7 +100,7 @@ class FakeInside:
         return response
 
     async def _sniff(self, request: Obj) -> Obj:
-        """Hears until nothing more comes, for as long as was asked at most."""
+        """Sniffs until the traffic stops or the requested time is up."""
 
         def sniffers(server: FakeServer) -> list[Sniffer]:
             return server.world.sniffers[_host(server.world, self._node_id).name]
@@ -119,7 +119,7 @@ class FakeInside:
         return {"heard": [[*key, count] for key, count in sniffer.captured.items()]}
 
     async def _capture(self, request: Obj) -> Obj:
-        """Tells of packets as long as that is held."""
+        """Streams packets until the capture's hold expires."""
         last = time.time()
         while time.monotonic() < self._held[request["name"]]:
             last = await self._send_packets(request, last)
@@ -145,13 +145,13 @@ class FakeInside:
         return 0
 
     async def close(self) -> None:
-        """Ends what it works on."""
+        """Cancels pending requests."""
         for task in self._work:
             task.cancel()
 
 
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
-    """Answers a question as ``backends/inside/on_node/main.py`` does; ``takes`` are the seconds that it needs."""
+    """Handles a request like ``backends/inside/on_node/main.py``. ``takes`` is its duration in seconds."""
     host = _host(world, node_id)
     try:
         response = _HANDLERS[request["do"]](_Namespace.find(world, host, request.get("at", "")), request)
@@ -159,7 +159,7 @@ def handle_request(world: World, node_id: str, request: Obj) -> Obj:
     except OSError as error:
         return {"problem": str(error)}
     except Exception as error:
-        # a bug of the simulation must look like one of the program, not leave a question open
+        # A bug in the simulation must look like a probe error instead of leaving the request pending.
         _LOG.exception("%s", request)
         return {"problem": f"{type(error).__name__}: {error}"}
 
@@ -170,18 +170,18 @@ def _host(world: World, node_id: str) -> FakeHost:
 
 @dataclass(frozen=True)
 class _Namespace:
-    """Network that is asked about: of the node, of a container, or one that docker keeps."""
+    """Network namespace of a request: the node's, a container's, or one that Docker manages."""
 
     world: World
     host: FakeHost
     container: Obj | None
     network: Obj | None
-    """The overlay, for the one of a load balancer or of the overlay itself."""
+    """The overlay network, for a load balancer or overlay namespace."""
     interfaces: list[Nic]
 
     @classmethod
     def find(cls, world: World, host: FakeHost, at: str) -> _Namespace:
-        """Raises ``OSError`` in the words of the program."""
+        """Raises ``OSError`` with the real probe's messages."""
         if not at:
             return cls(world, host, None, None, interfaces_of(world, host, None))
         if len(at) == 64:
@@ -199,7 +199,7 @@ class _Namespace:
         raise OSError("this node is not on that network")
 
     def reach(self, address: str) -> tuple[Nic | None, FakeEndpoint | None]:
-        """Returns the interface towards an address, and who answers there."""
+        """Returns the outgoing interface for an address, and the endpoint that responds there."""
         nic, gateway = route_to(self.interfaces, address)
         if nic is None:
             return None, None
@@ -210,7 +210,7 @@ class _Namespace:
         return nic, endpoint_at(self.world, self.host, self.container, nic, address)
 
     def round_trip(self, nic: Nic, endpoint: FakeEndpoint, kind: str, port: str, size: int = 84) -> bool:
-        """Sends a packet to an end and its answer back, where everybody may hear them; tells whether both arrive."""
+        """Sends a packet and its reply, both visible to sniffers. Returns whether both arrive."""
         network = self.world.networks.get(nic.network)
         if network is None:
             host_pairs = (self.host, endpoint.host), (endpoint.host, self.host)
@@ -227,7 +227,7 @@ def _ip_of(nic: Nic) -> str:
 
 
 def _send(world: World, source: FakeHost, target: FakeHost, network: Obj, inner: str, size: int) -> bool:
-    """Sends a packet of an overlay, where others may hear it; tells whether it arrives."""
+    """Sends an overlay packet, visible to sniffers. Returns whether it arrives."""
     stages = overlay_stages(world, source, target, network, size)
     if source is not target and network["Driver"] == "overlay":
         _notify_sniffers(world, source, target, "encrypted" if "encrypted" in network["Options"] else inner, stages)
@@ -246,7 +246,7 @@ def _notify_sniffers(
 
 
 def _mark(namespace: _Namespace, request: Obj) -> Obj:
-    """Sends texts to other nodes, which hear them as they are."""
+    """Sends marked packets to other nodes, whose sniffers see the text unchanged."""
     for address, port, text in request["to"]:
         target = next((one for one in namespace.world.hosts.values() if one.address == address), namespace.host)
         stages = delivery_stages(namespace.world, namespace.host, target, f"{port} udp" if port else "ESP")
@@ -370,7 +370,7 @@ def _balancer(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _balanced(world: World, host: FakeHost, targets: dict[str, list[str]]) -> Iterator[list[str]]:
-    """Yields client and virtual address of this node's connections."""
+    """Yields the client address and virtual IP of this node's connections."""
     for key, rows in connections(world, world.now()).items():
         for conn in rows if key in host.containers else ():
             if conn.state == 1 and conn.remote in targets:
@@ -399,7 +399,7 @@ def _connect(namespace: _Namespace, request: Obj) -> Obj:
         elif endpoint is not None and namespace.round_trip(nic, endpoint, protocol, f"{port} {protocol}"):
             listening = is_open(namespace.world, endpoint, protocol, port, inside=nic is LOOPBACK)
             if listening and protocol == "udp":
-                continue  # nobody answers an empty packet
+                continue  # an empty datagram gets no reply
             if (
                 listening
                 and endpoint.address == endpoint.host.address
@@ -411,7 +411,7 @@ def _connect(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> bool:
-    """Tells whether the mesh carries a call from the node where it came in to a task; true for other ports, too."""
+    """Returns whether the routing mesh delivers from the entry node to a task; true for non-ingress ports."""
     for (network, address), service in endpoint_index(world).virtual.items():
         ports = service["Endpoint"].get("Ports") or () if world.networks[network]["Ingress"] else ()
         if any(
@@ -439,7 +439,7 @@ def _ping(namespace: _Namespace, request: Obj) -> Obj:
             results.append(result)
             nic, endpoint = namespace.reach(host)
             if nic is not None and (nic.network, host) in index.virtual:
-                endpoint = FakeEndpoint(host, namespace.host)  # the node itself answers for a virtual address
+                endpoint = FakeEndpoint(host, namespace.host)  # the node itself replies for a virtual IP
             if nic is None:
                 result["result"] = "Network is unreachable"
             elif size > nic.mtu:
@@ -451,7 +451,7 @@ def _ping(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def pings(world: World, host: FakeHost, container: Obj, address: str) -> bool:
-    """Tells whether an address answers a container's ping."""
+    """Returns whether an address replies to a container's ping."""
     request = {"do": "ping", "at": container["Id"], "to": [address], "sizes": [84], "limit": 1}
     return bool(handle_request(world, host.node_id, request).get("pinged", [{}])[0].get("result") == "ok")
 
@@ -476,7 +476,7 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _dials(namespace: _Namespace, request: Obj) -> Obj:
-    """Whom a container's programs call: the connections that have closed in the last minute tell how often."""
+    """Reports a container's outgoing connections, with rates based on those closed in the last minute."""
     container, listens = (
         namespace.container,
         {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)},

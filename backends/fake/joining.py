@@ -1,4 +1,4 @@
-"""Machines outside of the simulated swarm that may join it: their engines, their shells, the ports between them."""
+"""Simulated hosts that may join the swarm: their engines, their shells and the network between them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class FakeNet:
         """Listeners by address; several where several machines are checked at once."""
 
     def passes(self, source: str, target: str, protocol: str, port: int) -> bool:
-        """Tells whether traffic gets through."""
+        """Returns whether traffic gets through."""
         return not any(
             (not a or a == source) and (not b or b == target) and (not p or p == protocol) and (not n or n == port)
             for a, b, p, n in self.blocked
@@ -38,7 +38,7 @@ class FakeNet:
 
 
 class FakeMachine:
-    """Implements ``backends.joining.machine.Machine``: reports facts, and answers like the agent."""
+    """Implements ``backends.joining.machine.Machine``: reports facts and responds like the agent."""
 
     sudo = False
     python = ""
@@ -133,7 +133,7 @@ class FakeAgent:
 
 
 class FakeJoinCandidate:
-    """Implements ``backends.joining.connector.Guest``: its engine is a server beside that of the swarm."""
+    """Simulated join candidate. Its engine is a separate server next to the swarm's."""
 
     reach = None
 
@@ -182,8 +182,11 @@ class _CandidateTransport:
 
 
 class FakeHostConnector:
-    """Implements ``backends.joining.connector.Ways``. A machine named ``slow`` does not join in time; one whose address ends
-    in ``.28`` has another node's name and lets no datagrams in; ``nowhere`` does not answer."""
+    """Simulated host connector.
+
+    A host named ``slow`` does not join in time. One whose address ends in ``.28`` has another node's name and drops
+    incoming UDP. ``nowhere`` does not resolve.
+    """
 
     def __init__(
         self,
@@ -221,7 +224,7 @@ class FakeHostConnector:
         )
 
     def machine(self, node_id: str) -> Machine | str:
-        """Returns the nodes of the swarm, except for two as in the design."""
+        """Returns a node's host, or an error for worker-4, which simulates a changed host key."""
         node = self._snapshot().nodes.get(node_id)
         if node is None:
             return FakeMachine("box", "192.168.7.21", self.net, self._clock)
@@ -230,14 +233,13 @@ class FakeHostConnector:
         return FakeMachine(node.name, node.address, self.net, self._clock, ahead=0.0)
 
     def remember(self, hostname: str, text: str) -> None:
-        """Nothing to remember: the nodes are reached without a login."""
+        """Does nothing: simulated nodes need no login."""
 
     def known_hosts(self) -> tuple[str, ...]:
         return ("worker-6", "worker-7", "edge-9", "db-old")
 
 
 def demo_host_connector(cluster: Cluster) -> FakeHostConnector:
-    """Returns the access to machines in the demo."""
     import time
 
     from backends.engine.client import SdkEngine

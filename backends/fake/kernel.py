@@ -1,4 +1,4 @@
-"""Networks of a simulated node as its kernel has them: interfaces, routes, listeners, the packet filter."""
+"""Kernel network state of a simulated node: interfaces, routes, listeners and firewall rules."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ MESH = "172.18.0.2"
 
 
 class Nic(NamedTuple):
-    """Interface."""
+    """Network interface."""
 
     name: str
     number: int
     mtu: int = 1500
     kind: str = "veth"
     address: str = ""
-    """With its prefix."""
+    """In CIDR notation."""
     gateway: str = ""
-    """Address that the way out leads by."""
+    """Default gateway."""
     network: str = ""
     """ID of the docker network behind it."""
     master: int = 0
     peer: int = 0
 
     def to_json(self, **extra: object) -> Obj:
-        """Returns it as the program tells of it."""
+        """Returns the interface in the probe's format."""
         addresses = [self.address] if self.address else []
         fields = {"name": self.name, "index": self.number, "mtu": self.mtu, "kind": self.kind}
         fields |= {"master": self.master, "peer": self.peer, "port": 0}
@@ -44,7 +44,6 @@ LOOPBACK = Nic("lo", 1, 65536, "", "127.0.0.1/8")
 
 
 def mtu_of(network: Obj) -> int:
-    """Returns the size of packets on a network."""
     configured = (network["Options"] or {}).get("com.docker.network.driver.mtu")
     defaults = {"overlay": 1424 if "encrypted" in (network["Options"] or {}) else 1450}
     return int(configured or defaults.get(network["Driver"], 1500))
@@ -107,7 +106,7 @@ def _uses_host_network(container: Obj) -> bool:
 
 
 def route_to(nics: list[Nic], address: str) -> tuple[Nic | None, str]:
-    """Returns the interface that packets to an address leave by, and the gateway; none where no way leads there."""
+    """Returns the outgoing interface and gateway for an address; the interface is ``None`` without a route."""
     packed = ip_address(address)
     if packed.is_loopback or any(one.address.partition("/")[0] == address for one in nics):
         return LOOPBACK, ""
@@ -117,7 +116,7 @@ def route_to(nics: list[Nic], address: str) -> tuple[Nic | None, str]:
 
 
 def endpoint_at(world: World, host: FakeHost, container: Obj | None, nic: Nic, address: str) -> FakeEndpoint | None:
-    """Returns who gets the packets that a container or node sends to an address by an interface."""
+    """Returns the endpoint that receives packets sent to an address through an interface."""
     index = endpoint_index(world)
     if nic is LOOPBACK:
         return FakeEndpoint(address, host, container)
@@ -137,7 +136,7 @@ def endpoint_at(world: World, host: FakeHost, container: Obj | None, nic: Nic, a
 
 
 def listeners(world: World, host: FakeHost, container: Obj | None) -> Iterator[Obj]:
-    """Yields the sockets on which programs of a container or node listen."""
+    """Yields the listening sockets of a container or node."""
     if container is not None and not _uses_host_network(container):
         for port in listens(world, container):
             yield _listener("tcp", "0.0.0.0" if port > 0 else "127.0.0.1", abs(port), process_of(container))
@@ -164,7 +163,7 @@ def process_of(container: Obj) -> str:
 
 
 def published(world: World, host: FakeHost) -> Iterator[tuple[str, int, str, int]]:
-    """Yields protocol and port of each published port of a node, and the address and port that it leads to."""
+    """Yields (protocol, port, target address, target port) for each published port of a node."""
     for service in world.services.values() if host.node_id else ():
         for entry in service["Endpoint"].get("Ports") or ():
             if entry.get("PublishMode", "ingress") == "ingress":
@@ -184,7 +183,7 @@ def published(world: World, host: FakeHost) -> Iterator[tuple[str, int, str, int
 
 
 def is_open(world: World, endpoint: FakeEndpoint, protocol: str, port: int, *, inside: bool) -> bool:
-    """Tells whether somebody listens at an end; ``inside`` is true for a caller in the same network."""
+    """Returns whether an endpoint listens on a port. ``inside`` means the caller is in the same namespace."""
     if endpoint.address == OUTSIDE:
         return port in (80, 443)
     if endpoint.container is None and endpoint.address not in (endpoint.host.address, "127.0.0.1"):
@@ -197,7 +196,7 @@ def is_open(world: World, endpoint: FakeEndpoint, protocol: str, port: int, *, i
 
 
 def rules(world: World, host: FakeHost) -> Iterator[str]:
-    """Yields docker's own rules in the packet filter of a node, as the program tells of them."""
+    """Yields Docker's iptables rules on a node, in the probe's format."""
     bridges = [nic.name for nic in _of_node(world, host) if nic.kind == "bridge"]
     own = ("DOCKER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1", "DOCKER-ISOLATION-STAGE-2", "DOCKER-USER")
     for chain in ("INPUT", "FORWARD", "OUTPUT", *own):

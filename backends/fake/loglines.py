@@ -1,4 +1,4 @@
-"""Output of the programs in the simulated containers: line ``n`` of a container is always the same."""
+"""Deterministic output of simulated containers: line ``n`` of a container is always the same."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Line:
     """1 is stdout, 2 is stderr."""
     text: str
     terminated: bool = True
-    """True if a newline ends it: the last words of a failing program have none."""
+    """True if it ends in a newline; the last line of a failed program does not."""
 
 
 def _api(r: random.Random, n: int) -> tuple[int, str]:
@@ -132,7 +132,7 @@ _KINDS = {
 
 
 class Log:
-    """Log of one container: lines at an even pace from its start to its end."""
+    """Log of one container, with lines at a constant interval."""
 
     def __init__(self, container: Obj) -> None:
         self._container = container
@@ -163,5 +163,5 @@ class Log:
         first = self.count(since) if since > self.start else 0
         if tail is not None:
             first = max(first, last - tail)
-        # nobody reads months of log: older lines have been rotated away
+        # Older lines count as rotated away.
         return [self.line(n) for n in range(max(first, last - 20_000), last)]

@@ -26,13 +26,12 @@ class LogSource:
     node_id: str = ""
 
 
-#: Finds the containers whose log is read at this moment.
+#: Returns the containers whose logs are currently read.
 FindSources = Callable[[], list[LogSource]]
 
 
 def of_tasks(world: World, tasks: Callable[[], Iterable[Obj]]) -> FindSources:
-    """Returns a function that finds the containers of tasks, as far as they still exist, their nodes answer, and their
-    log can be read."""
+    """Returns a function that finds the tasks' containers that exist, are on ready nodes and have readable logs."""
 
     def find() -> list[LogSource]:
         result = []
@@ -53,7 +52,7 @@ def of_tasks(world: World, tasks: Callable[[], Iterable[Obj]]) -> FindSources:
 
 
 def readable(container: Obj) -> bool:
-    """Tells whether its log driver keeps anything."""
+    """Returns whether the container's log driver stores anything."""
     return bool(container["HostConfig"]["LogConfig"]["Type"] != "none")
 
 
@@ -62,7 +61,7 @@ def _is_ready(world: World, node_id: str) -> bool:
 
 
 def incomplete_log_warning(world: World, tasks: Iterable[Obj]) -> str:
-    """Returns a manager's message, within the log itself, about nodes that do not answer; empty if all do."""
+    """Returns the manager's in-stream warning about unavailable nodes; empty if there are none."""
     nodes = dict.fromkeys(task["NodeID"] for task in tasks if task.get("NodeID"))
     gone = [f"node {node_id} is not available" for node_id in nodes if not _is_ready(world, node_id)]
     if not gone:
@@ -97,8 +96,7 @@ class _LogFormat:
 
 
 class _Flood:
-    """More lines than a log has: its lines repeated, with the present time. Lines are formatted once, so that their
-    source does not slow the flood."""
+    """Repeats a log's lines with the current time. They are formatted only once, to keep the flood fast."""
 
     _DISTINCT_LINES = 500
 
@@ -123,7 +121,7 @@ class _Flood:
         if not self._cache:
             self._cache = [self._line(number) for number in range(self._DISTINCT_LINES)]
         pieces = []
-        # Each repetition has its own time: readers take equal lines of one moment for one line.
+        # Each repetition gets its own timestamp, because readers deduplicate equal lines with the same time.
         for start in range(0, count, len(self._cache)):
             stamp = f"{rfc3339.render(now + start * 1e-6)} ".encode() if self._format.timestamps else b""
             numbers = range(self._next, self._next + min(count - start, len(self._cache)))
@@ -137,7 +135,7 @@ class _Flood:
         return b"".join(pieces)
 
     def _line(self, number: int) -> tuple[int, bytes]:
-        """Returns (stream, 0 if it is not wanted; text without a time stamp)."""
+        """Returns (stream, text without timestamp). The stream is 0 if it was not requested."""
         source, log = self._logs[number % len(self._logs)]
         line = log.line(number)
         text = f"{source.details} {line.text}" if self._format.details else line.text
@@ -148,8 +146,10 @@ class _Flood:
 def open_log(
     api: Api, request: HttpRequest, find: FindSources, *, tty: bool, swarm: bool = False, final_message: str = ""
 ) -> Stream:
-    """Starts an answer with the lines of the containers that ``find`` returns. ``swarm`` marks a manager's answer,
-    ``said`` is its final message. Raises ``HttpError`` if neither stream is requested."""
+    """Starts a response with the logs of the containers that ``find`` returns.
+
+    ``swarm`` marks a manager's response. Raises ``HttpError`` if neither stream is requested.
+    """
     log_format = _LogFormat(
         request.flag("stdout"), request.flag("stderr"), request.flag("timestamps"), request.flag("details"), tty
     )
@@ -177,7 +177,7 @@ def _past(
 
 
 async def _parts(past: list[bytes], more: AsyncIterator[bytes] | None) -> AsyncIterator[bytes]:
-    # The log of a terminal has no frames: a message without a newline ends with its chunk.
+    # TTY logs have no frames, so a message without a newline must end its chunk.
     start = 0
     for end, message in enumerate(past, 1):
         if message and not message.endswith(b"\n"):
@@ -192,8 +192,10 @@ async def _parts(past: list[bytes], more: AsyncIterator[bytes] | None) -> AsyncI
 async def _follow(
     api: Api, find: FindSources, log_format: _LogFormat, until: float, swarm: bool
 ) -> AsyncIterator[bytes]:
-    """Follows new output: of a container until it ends, of tasks without end, new ones included. A node that was gone
-    meanwhile sends nothing more to earlier followers: its agent believes them served."""
+    """Follows new output: for a container until it exits, for tasks indefinitely, including new tasks.
+
+    A node that was down in between sends nothing more to existing followers; its agent considers them finished.
+    """
     flood = _Flood(log_format, [(source, Log(source.container)) for source in find()])
     sent: dict[str, int] = {}
     served: dict[str, bool] = {}
@@ -215,5 +217,5 @@ async def _follow(
             sent[source.container["Id"]] = end
             if served.setdefault(source.node_id, True) and end > start:
                 for line in map(log.line, range(start, end)):
-                    if line.terminated:  # real engines, too, mostly keep back a program's last output without a newline
+                    if line.terminated:  # real engines also usually withhold a final line that has no newline
                         yield log_format.render(line, source.details)

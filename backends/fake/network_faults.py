@@ -1,7 +1,7 @@
-"""Faults in the networks of the made-up swarm. Each is a small function that changes what a node answers.
+"""Network faults of the simulated swarm. Each is a small function that modifies a node's responses.
 
-A test adds its own to ``World.wrong``, such as
-``lambda do, host, found: found.update(forwards=False) if (do, host) == ("node", "worker-1") else None``.
+Tests add their own to ``World.network_faults``, for example ``lambda do, host, response:
+response.update(forwards=False) if (do, host) == ("node", "worker-1") else None``.
 """
 
 from __future__ import annotations
@@ -9,31 +9,33 @@ from __future__ import annotations
 from backends.fake.engine_json import Obj
 from backends.fake.world import FakeHost, NetworkFault, World
 
-#: Way of a packet that gets through.
+#: Stages passed by a packet that is delivered.
 DELIVERED = ("arrived", "passed")
 
 
 def apply_faults(world: World, do: str, host: FakeHost, response: Obj) -> Obj:
-    """Returns the answer of a host to a question, as the faults leave it."""
+    """Applies all network faults to a host's response and returns it."""
     for change in world.network_faults:
         change(do, host.name, response)
     return response
 
 
 def delivery_stages(world: World, source: FakeHost, target: FakeHost, port: str, size: int = 84) -> tuple[str, ...]:
-    """Returns how far a packet from one node comes at another, as ``answers.Heard`` has it. ``port`` is ``4789 udp``,
-    ``ESP`` or ``icmp``. Faults are asked for it as for a ``packet``."""
+    """Returns the stages that a packet from ``source`` reaches on ``target``.
+
+    ``port`` is ``4789 udp``, ``ESP`` or ``icmp``. Faults see this as a ``packet`` request.
+    """
     packet = {"to": target.name, "port": port, "size": size, "way": DELIVERED}
     return DELIVERED if source is target else tuple(apply_faults(world, "packet", source, packet)["way"])
 
 
 def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: int = 84) -> bool:
-    """Tells whether a packet from one node reaches the programs of another."""
+    """Returns whether a packet from one node reaches processes on another."""
     return delivery_stages(world, source, target, port, size) == DELIVERED
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Returns how far a packet of a container comes at another node."""
+    """Returns the stages that a container's packet reaches on another node."""
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 
@@ -49,7 +51,7 @@ def lost(source: str, target: str, port: str = "", above: int = 0) -> NetworkFau
 
 
 def dropped(source: str, address: str, target: str, port: int) -> NetworkFault:
-    """Lets the packet filter of a node drop what another one, at ``address``, sends to a UDP port."""
+    """Makes the firewall on ``target`` drop what ``source``, at ``address``, sends to a UDP port."""
     rule = f"filter [9120:1185600] -A INPUT -s {address}/32 -p udp -m udp --dport {port} -j DROP"
 
     def change(do: str, host: str, response: Obj) -> None:
@@ -61,5 +63,5 @@ def dropped(source: str, address: str, target: str, port: int) -> NetworkFault:
     return change
 
 
-#: What is wrong in the demo, beside what its services are set to.
+#: The demo's network faults, in addition to its misconfigured services.
 DEMO_FAULTS = (dropped("manager-1", "10.20.0.11", "worker-1", 4789),)

@@ -1,4 +1,4 @@
-"""Packets as they are on the wire, and those of the demo's conversations, the same at both ends."""
+"""Builds raw packets, including the demo's TCP exchanges, which look the same at both ends."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from backends.fake.world import World
 from backends.inside.on_node.capturing import RECORD
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
-#: Seconds between two conversations on a connection, and between two packets.
+#: Seconds between two exchanges on a connection, and between two packets.
 _EXCHANGE_INTERVAL, _PACKET_INTERVAL = 6.0, 0.003
-#: What is asked at a port, and answered; others speak HTTP.
+#: Request and response by port; other ports speak HTTP.
 _PAYLOADS = {
     443: (b"\x17\x03\x03\x00\x40" + bytes(64), b"\x17\x03\x03\x02\x00" + bytes(512)),
     3306: (b"\x1a\0\0\0\x03SELECT title FROM courses", b"\x01\0\0\x01\x01\x1a\0\0\x02\x03defcourses" + bytes(300)),
@@ -26,7 +26,7 @@ _HTTP = (b"GET /health HTTP/1.1\r\nHost: demo\r\n\r\n", b"HTTP/1.1 200 OK\r\nCon
 
 
 def ip(source: str, target: str, protocol: int, body: bytes, ident: int = 7) -> bytes:
-    """Returns an IP packet of the version that its addresses have."""
+    """Returns an IPv4 or IPv6 packet, depending on the addresses."""
     src, dst = ip_address(source).packed, ip_address(target).packed
     if len(src) == 16:
         return struct.pack("!IHBB", 6 << 28, len(body), protocol, 64) + src + dst + body
@@ -42,17 +42,17 @@ def tcp(
     acknowledged: int = 0,
     ident: int = 7,
 ) -> bytes:
-    """Returns a packet of TCP."""
+    """Returns a TCP packet."""
     head = struct.pack("!HHIIBBHHH", source[1], target[1], sequence, acknowledged, 0x50, flags, 65535, 0, 0)
     return ip(source[0], target[0], 6, head + body, ident)
 
 
 def captured(world: World, container_id: str, since: float, until: float) -> Iterator[tuple[float, int, bytes]]:
-    """Yields what a container sends (way 0) and gets (way 1) in a time."""
+    """Yields the packets that a container sends (direction 0) and receives (direction 1) in a period."""
     for row in connections(world, until).get(container_id, ()):
         is_client = row.port > row.remote_port
         client, server = (row.port, row.remote_port) if is_client else (row.remote_port, row.port)
-        offset = client * 619 % 997 / 997 * _EXCHANGE_INTERVAL  # each at another moment
+        offset = client * 619 % 997 / 997 * _EXCHANGE_INTERVAL  # staggers the connections
         number = int((until - offset) // _EXCHANGE_INTERVAL)
         start = number * _EXCHANGE_INTERVAL + offset
         request, response = _PAYLOADS.get(server, _HTTP)
@@ -87,7 +87,7 @@ def captured(world: World, container_id: str, since: float, until: float) -> Ite
 
 
 def encode_capture(world: World, request: Obj, since: float, until: float) -> str:
-    """Returns the packets of a time as ``backends/inside/on_node/capturing.py`` tells of them."""
+    """Returns a period's packets in the format of the probe's capture records."""
     records = list[bytes]()
     for number, container_id in enumerate(request["places"]):
         for at, direction, data in captured(world, container_id, since, until):

@@ -7,14 +7,14 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Profile:
-    """Inside view of a container by its image."""
+    """What a container of an image looks like from inside."""
 
     shells: tuple[str, ...] = ("sh",)
     user: str = "root"
     workdir: str = "/"
     command: tuple[str, ...] = ("/entrypoint",)
     processes: tuple[tuple[str, str], ...] = ()
-    """(user, command) of the processes beside the first one."""
+    """(user, command) of the processes other than PID 1."""
     log: str = "plain"
     """Kind of its log lines; see ``loglines``."""
     files: dict[str, str] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""Rows of listings: an object as the engine lists it among all."""
+"""Objects as they appear in the engine's list responses."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from backends.fake.http import HttpResponse
 from backends.fake.world import FakeHost, World
 from backends.wire import rfc3339
 
-#: Limits in seconds, and the words below each, from github.com/docker/go-units HumanDuration.
+#: Upper limits in seconds and the text for each, from github.com/docker/go-units HumanDuration.
 _STEPS = (
     (1, "Less than a second"),
     (2, "1 second"),
@@ -26,7 +26,7 @@ _STEPS = (
 
 
 def human(seconds: float) -> str:
-    """Words a span of time as the engine does."""
+    """Formats a duration as the engine does."""
     s = int(max(0.0, seconds))
     text = next(template for limit, template in _STEPS if s < limit)
     h = int(s / 3600 + 0.5)
@@ -126,7 +126,7 @@ def network_inspect(world: World, host: FakeHost, network: Obj, *, verbose: bool
     result = {**network, "Containers": containers}
     balancer = world.balancers.get((key, host.name))
     if network["Driver"] != "overlay" or not balancer:
-        return result  # this node has no part in it
+        return result  # this node is not attached to the network
     prefix = network["IPAM"]["Config"][0]["Subnet"].rpartition("/")[2]
     containers[f"lb-{name}"] = {
         "Name": f"{name}-endpoint",
@@ -178,7 +178,7 @@ def rows(
     *,
     cache: bool = True,
 ) -> HttpResponse:
-    """Returns a JSON array of ``things``; ``kind`` names the cache, ``keep`` tells whether a row may be cached."""
+    """Returns a JSON array of ``objects``. With ``cache``, rendered rows are cached under ``kind``."""
     parts = []
     for obj in objects:
         cache_key = (kind, key(obj))

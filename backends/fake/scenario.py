@@ -14,7 +14,7 @@ from backends.fake.world import World
 
 @dataclass(eq=False)
 class Scene:
-    """World ready to be served. ``life`` are its endless tasks; one of its servers runs them."""
+    """A world ready to be served. One of its servers runs the ``background`` tasks."""
 
     world: World
     host: str
@@ -23,7 +23,7 @@ class Scene:
     rollouts: Rollouts = field(init=False)
     background: list[Callable[[], Coroutine[None, None, None]]] = field(default_factory=list)
     alive: bool = False
-    """True while no server runs its ``life``."""
+    """True while a server runs the ``background`` tasks."""
 
     def __post_init__(self) -> None:
         self.orchestrator = Orchestrator(self.world)
@@ -31,7 +31,7 @@ class Scene:
         self.background.append(self.world.schedule.run)
 
 
-#: All scenarios, with a sentence for ``--help``.
+#: All scenarios, with descriptions for ``--help``.
 SCENARIOS = {
     "demo": "the made-up swarm of the design, living",
     "quiet": "the same at 14:32:07, standing still",

@@ -1,4 +1,4 @@
-"""Life of the demo: a crash loop, a repeated rollout, flapping health checks, changes by users."""
+"""Activity in the demo: a crash loop, a repeated rollout, flapping health checks and changes by users."""
 
 from __future__ import annotations
 
@@ -53,8 +53,7 @@ class DemoActivity:
         return next((s for s in self.world.services.values() if s["Spec"]["Name"] == name), None)
 
     def crash_loop(self) -> None:
-        """Continues the tasks of shop_worker that the scene left half way; from then on they fail by themselves, each
-        slot about every eight seconds."""
+        """Resumes the unfinished tasks of shop_worker. Each slot then fails about every eight seconds."""
         service = self._service("shop_worker")
         if service is None:
             return
@@ -125,7 +124,7 @@ class DemoActivity:
         self.after(5.0, recover)
 
     def visitor(self) -> None:
-        """Connects toolbox to myoverlaynetwork, and disconnects it; every other time it is restarted."""
+        """Alternates between restarting toolbox and briefly connecting it to myoverlaynetwork."""
         self._round += 1
         host = self.world.hosts["manager-1"]
         container = next((c for c in host.containers.values() if c["Name"] == "/toolbox"), None)

@@ -1,4 +1,4 @@
-"""HTTP server on a unix socket that stands for one engine of a simulated world."""
+"""HTTP server on a unix socket that acts as one engine of a simulated world."""
 
 from __future__ import annotations
 
@@ -49,11 +49,11 @@ _VERSIONED = re.compile(r"^/v(\d+)\.(\d+)(/.*)$")
 
 
 class FakeServer:
-    """Engine to talk to: ``async with FakeServer("demo") as server: connect(server.socket_path)``.
+    """Simulated engine: ``async with FakeServer("demo") as server: connect(server.socket_path)``.
 
-    ``scenario`` names one of ``backends.fake.scenario``, or is an existing scene, so that several servers can be
-    engines of one swarm; ``node`` is the host name of the engine, the scene's own by default. ``api`` overrides the
-    highest API version. ``engine`` is a machine that is not in the swarm.
+    ``scenario`` is a name from ``backends.fake.scenario``, or an existing scene so that several servers can share one
+    swarm. ``node`` is the engine's host name and defaults to the scene's. ``api`` overrides the highest API version.
+    ``engine`` is a host outside the swarm.
     """
 
     def __init__(
@@ -109,7 +109,7 @@ class FakeServer:
         await self.stop()
 
     async def start(self) -> None:
-        """Starts listening, and the world's life."""
+        """Starts listening and runs the scene's background tasks."""
         if not self._path:
             self._folder = tempfile.mkdtemp(prefix="dnet-fake-")
             self._path = os.path.join(self._folder, "engine.sock")
@@ -125,8 +125,7 @@ class FakeServer:
         self._server = await asyncio.start_unix_server(self._serve, self._path, limit=1 << 20)
 
     async def hang_up(self) -> None:
-        """Stops accepting and drops all connections: connecting is refused until ``listen``. Events are still
-        remembered for replay."""
+        """Drops all connections and refuses new ones until ``listen``. Events are still buffered for replay."""
         if self._server is not None:
             self._server.close()
             self._server = None
@@ -139,7 +138,7 @@ class FakeServer:
             os.unlink(self._path)
 
     async def restart(self, downtime: float = 0.0) -> None:
-        """Drops all connections and comes back after ``downtime`` seconds; the replay ring is kept."""
+        """Drops all connections and comes back after ``downtime`` seconds, keeping the replay buffer."""
         await self.hang_up()
         await asyncio.sleep(downtime)
         await self.listen()
@@ -161,14 +160,14 @@ class FakeServer:
             self._folder = None
 
     async def engine_of(self, node: str) -> str:
-        """The socket of another node's engine, started when first asked for."""
+        """Returns the socket of another node's engine, starting it on first use."""
         if (node, "") not in self.child_servers:
             self.child_servers[node, ""] = FakeServer(self.scene, node=node)
             await self.child_servers[node, ""].start()
         return self.child_servers[node, ""].socket_path
 
     async def _start_standalone(self, name: str, address: str) -> str:
-        """Implements ``Api.guest``. A second machine with the name of a node is another one."""
+        """Implements ``Api.start_standalone``. A host that has a node's name is still a separate host."""
         child = self.child_servers.get((name, address))
         if child is None:
             host = FakeHost(name, address)
@@ -196,7 +195,7 @@ class FakeServer:
             writer.transport.abort() if writer.is_closing() else writer.close()
 
     async def _handle_request(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
-        """Answers one request; returns whether the connection can take another."""
+        """Handles one request. Returns whether the connection can be reused."""
         request = await read_request(reader)
         if request is None:
             return False
@@ -225,7 +224,7 @@ class FakeServer:
         except HttpError as problem:
             reply = json_response({"message": str(problem)}, problem.status)
         except Exception as error:
-            # a bug of the simulation must look like an error of the engine, not end the demo
+            # A bug in the simulation must look like an engine error instead of ending the demo.
             _LOG.exception("%s %s", request.method, request.path)
             reply = json_response({"message": f"simulation: {error!r}"}, 500)
         if isinstance(reply, HttpResponse):

@@ -1,4 +1,4 @@
-"""Sockets of the demo's containers: who talks to whom, as ``/proc/net/tcp`` would show it on each node."""
+"""Sockets of the demo's containers, as ``/proc/net/tcp`` would show them on each node."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.fake.network_faults import DELIVERED, overlay_stages
 from backends.fake.world import World
 from backends.watcher.reports import ID_LENGTH, SocketChanges
 
-#: Ports that the programs in images listen on; negative ones on their own loopback only.
+#: Listening ports by image; negative ones are bound to loopback only.
 _LISTENS = {
     "traefik": (80, 443),
     "traefik/whoami": (80,),
@@ -29,7 +29,7 @@ _LISTENS = {
     "prom/prometheus": (9090,),
     "prom/node-exporter": (9100,),
 }
-#: Somebody outside of the swarm, whose name its resolver knows.
+#: An external host whose name resolves.
 OUTSIDE, OUTSIDE_NAME = "203.0.113.77", "pay.example.com"
 _ESTABLISHED, _CONNECTING, _TIME_WAIT = 1, 2, 6
 #: Seconds for which a closed connection is still listed.
@@ -37,7 +37,7 @@ _TIME_WAIT_SECONDS = 60
 
 
 class _Flow(NamedTuple):
-    """Connections between two services; an empty name is the outside."""
+    """Connections between two services; an empty name is an external host."""
 
     caller: str
     callee: str
@@ -45,13 +45,13 @@ class _Flow(NamedTuple):
     network: str
     held: int
     pause: int = 0
-    """Seconds between two short connections; 0 makes none."""
+    """Seconds between short-lived connections; 0 for none."""
     slot: int = 0
-    """Slot that two of three connections end at; 0 spreads them."""
+    """Slot that receives two thirds of the connections; 0 spreads them evenly."""
     direct: bool = False
-    """Whether the caller resolves the tasks themselves, not the virtual address."""
+    """Whether the caller resolves the tasks instead of the virtual IP."""
     resolves_once: bool = False
-    """Whether it keeps their addresses while an update replaces them."""
+    """Whether the caller keeps using their old addresses during an update."""
 
 
 _FLOWS = (
@@ -81,7 +81,7 @@ class _TaskEndpoint(NamedTuple):
 
 
 class FakeConnection(NamedTuple):
-    """One end of a connection, as the kernel of its node has it."""
+    """One end of a connection, as its node's kernel sees it."""
 
     container_id: str
     local: str
@@ -92,7 +92,7 @@ class FakeConnection(NamedTuple):
 
 
 def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
-    """All sockets of a node at a moment, by container as in reports; ``new`` has every connection that is listed."""
+    """Returns all sockets of a node by container, in report format. ``new`` holds every listed connection."""
     host = world.host_of(node_id)
     if host is None:
         return {}
@@ -107,7 +107,7 @@ def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
             new = [
                 ("tcp", _socket(conn.local, conn.port), _socket(conn.remote, conn.remote_port), conn.state)
                 for conn in rows.get(key, ())
-                if conn.state != _CONNECTING  # the program on a node tells of no attempts
+                if conn.state != _CONNECTING  # the watcher does not report connection attempts
             ]
             by_container[key[:ID_LENGTH]] = SocketChanges(listens=tuple(ports), new=tuple(new))
     return by_container
@@ -128,7 +128,7 @@ def _cached_connections(world: World, changes: int, now: int) -> dict[str, list[
 
 
 def listens(world: World, container: Obj) -> tuple[int, ...]:
-    """Returns the TCP ports on which a container's program listens; negative ones on its own loopback only."""
+    """Returns the TCP ports that a container listens on; negative ones are bound to loopback only."""
     image = container["Config"]["Image"].partition("@")[0].partition(":")[0]
     if image in _LISTENS:
         return _LISTENS[image]
@@ -144,7 +144,7 @@ def bridge_address(container_id: str) -> str:
 
 
 def _connections(world: World, flow: _Flow, first: int, now: int) -> Iterator[FakeConnection]:
-    """Both ends of the connections of a call; their source ports begin at ``first``."""
+    """Yields both ends of a flow's connections. Source ports start at ``first``."""
     network = next((key for key, one in world.networks.items() if one["Name"] == flow.network), "")
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
     if flow.resolves_once:
@@ -177,7 +177,7 @@ def _connections(world: World, flow: _Flow, first: int, now: int) -> Iterator[Fa
             local = caller.address if target is not None else bridge_address(caller.container_id)
             yield FakeConnection(caller.container_id, local, port, remote, flow.port, state)
         if target is not None and (caller is None or state == _ESTABLISHED):
-            # Behind a virtual address or the mesh, the balancer of the node that was entered stands for the caller.
+            # Behind a virtual IP or the routing mesh, the source is the entry node's load balancer.
             balancer = next((address for host, address in balancers if caller and host == caller.host), "")
             source = balancers[number % len(balancers)][1] if caller is None else caller.address
             source = balancer if caller is not None and virtual and balancer else source
@@ -205,7 +205,7 @@ def _by_slot(end: _TaskEndpoint) -> tuple[int, str]:
 
 
 def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -> bool:
-    """Tells whether packets of a caller's node reach a task, and its answers come back."""
+    """Returns whether packets get from the caller's node to a task and back."""
     if not target.container_id:
         return False
     hosts = world.hosts[caller], world.hosts[target.host]
@@ -213,7 +213,7 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """The addresses of tasks that an update which still runs has replaced; no container has them any more."""
+    """Returns the now unused addresses of tasks that a running update has replaced."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}
@@ -227,7 +227,7 @@ def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
 
 
 def _virtual_ip(world: World, name: str, network: str) -> str:
-    """The virtual address of a service on a network; empty with DNS round robin."""
+    """Returns a service's virtual IP on a network; empty with DNS round robin."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), None)
     addresses = ((service or {}).get("Endpoint") or {}).get("VirtualIPs") or ()
     return next((one["Addr"].partition("/")[0] for one in addresses if one["NetworkID"] == network), "")

@@ -1,4 +1,4 @@
-"""The program that reads a node's kernel, simulated: it tells of the made-up containers what their stats say."""
+"""Simulated node watcher, which reports the simulated containers' stats."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class FakeWatcher:
     def _load(self, server: FakeServer) -> LoadReport:
         world = server.world
         host = world.host_of(self._node_id) or next(iter(world.hosts.values()))
-        # The clock of a world may stand still; what its containers do goes on.
+        # The world's clock may be frozen, but container usage keeps changing.
         at = time.monotonic()
         node = world.nodes.get(self._node_id, {}).get("Description", {}).get("Resources", {})
         cores, memory = int(node.get("NanoCPUs", 8e9) / 1e9), int(node.get("MemoryBytes", 32 * _GIB))
@@ -109,7 +109,7 @@ class FakeWatcher:
         return TrafficReport(time.monotonic(), self._request.traffic, 1.1, changed, gone)
 
     async def write(self, data: bytes) -> None:
-        """Takes what is wanted; the program itself, which comes first, is not run."""
+        """Accepts sampling requests. The watcher's source code, which is sent first, is ignored."""
         for row in data.split(b"\n"):
             if row.startswith(b"{"):
                 self._request = _read_wanted(row)
@@ -125,7 +125,7 @@ class FakeWatcher:
         return 0
 
     async def close(self) -> None:
-        """Nothing runs."""
+        """Does nothing: there is no process."""
 
 
 def _counters(values: ContainerCounters, container: dict[str, object]) -> ContainerCounters:

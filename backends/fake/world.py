@@ -1,6 +1,6 @@
-"""State of a whole simulated swarm: Engine JSON in plain dictionaries, and its machines.
+"""State of a simulated swarm: its hosts, and Engine JSON in plain dictionaries.
 
-``orchestrator``, ``rollout``, ``boxes`` and ``cluster`` change it; ``rows`` shows it.
+``orchestrator``, ``rollout``, ``container_ops`` and ``cluster`` modify it; ``rows`` renders it.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from backends.wire import rfc3339
 
 #: (image prefix, exit code, error text) of images whose tasks fail when they start.
 Failing = list[tuple[str, int, str]]
-#: Changes the answer of a host to a question about its networks.
+#: Modifies a host's response to a network probe request.
 NetworkFault = Callable[[str, str, Obj], None]
-#: States of tasks that have no address any more, though they still name it.
+#: Task states in which the address has been released, although the task still lists it.
 _TERMINAL_STATES = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
 
 
@@ -38,7 +38,7 @@ class FakeHost:
     engine: str = "28.5.2"
     api: str = "1.51"
     info: Obj = field(default_factory=dict)
-    """Fields of ``/info`` that differ from the usual answer."""
+    """Overrides for fields of ``/info``."""
     containers: dict[str, Obj] = field(default_factory=dict)
     """Containers as ``GET /containers/ID/json`` returns them."""
     networks: dict[str, Obj] = field(default_factory=dict)
@@ -81,18 +81,18 @@ class World:
         self.rendered: dict[tuple[str, str], bytes] = {}
         """Cache of rows as bytes, by kind and ID; ``touch`` drops outdated ones."""
         self.frozen_rows = False
-        """True if container rows may be cached too, although their ages then stand still (benchmarks)."""
+        """True if container rows may be cached too, which freezes their ages (for benchmarks)."""
         self.balancers: dict[tuple[str, str], str] = {}
         """Load balancer addresses by network ID and host name."""
         self._last_allocated: dict[str, int] = {}
-        """The address that each swarm network gave out last: the next one is after it."""
+        """Last address allocated on each swarm network; allocation continues after it."""
         self.sniffers: dict[str, list[Any]] = defaultdict(list)
-        """Those who hear the packets of overlays, by host name; see ``inside``."""
+        """Active overlay sniffers by host name; see ``inside``."""
         self.network_faults: list[NetworkFault] = []
-        """What is wrong with its networks; see ``network_faults``."""
+        """Active network faults; see the ``network_faults`` module."""
         self.index = 48_000
         self.changes = 0
-        """Counts calls of ``touch``: what was worked out of the world holds while it stays the same."""
+        """Number of ``touch`` calls; derived data is valid while it stays the same."""
         self._last_nano = 0
         self._id_count = 0
 
@@ -126,7 +126,7 @@ class World:
             self.rendered.pop(("counts", key), None)
 
     def changed(self, kind: str, obj: Obj) -> None:
-        """Sets the next version and time of change of a swarm object."""
+        """Bumps a swarm object's version and update time."""
         obj["Version"] = {"Index": self.next_index()}
         obj["UpdatedAt"] = self.stamp()
         self.touch(kind, obj["ID"])
@@ -137,21 +137,21 @@ class World:
         return table
 
     def find(self, kind: str, ref: str) -> Obj:
-        """Finds a swarm object by ID, name or unique head of an ID. Raises ``HttpError`` 404 in the engine's words."""
+        """Finds a swarm object by ID, name or unique ID prefix. Raises ``HttpError`` 404."""
         obj = pick(self.table(kind), ref, lambda o: swarm_name(kind, o))
         if obj is None:
             raise HttpError(404, f"{kind} {ref} not found")
         return obj
 
     def find_network(self, host: FakeHost, ref: str) -> Obj:
-        """Finds a network by ID, name or head of an ID, as ``host`` sees it. Raises ``HttpError`` 404."""
+        """Finds a network visible to ``host`` by ID, name or ID prefix. Raises ``HttpError`` 404."""
         network = pick({**self.networks, **host.networks}, ref, lambda n: str(n["Name"]))
         if network is None:
             raise HttpError(404, f"network {ref} not found")
         return network
 
     def find_container(self, host: FakeHost, ref: str) -> Obj:
-        """Finds a container of ``host`` by ID, name or head of an ID. Raises ``HttpError`` 404."""
+        """Finds a container on ``host`` by ID, name or ID prefix. Raises ``HttpError`` 404."""
         container = pick(host.containers, ref.removeprefix("/"), lambda c: str(c["Name"]).removeprefix("/"))
         if container is None:
             raise HttpError(404, f"No such container: {ref}")
@@ -178,7 +178,7 @@ class World:
     # -- addresses -----------------------------------------------------------------------------------------
 
     def taken(self, network_id: str) -> set[str]:
-        """Returns the addresses in use on a swarm network, without prefix: virtual ones, tasks', balancers'."""
+        """Returns the virtual IPs, task addresses and load balancer addresses in use on a swarm network."""
         used = {b for (net, _), b in self.balancers.items() if net == network_id}
         for service in self.services.values():
             for vip in service.get("Endpoint", {}).get("VirtualIPs") or ():
@@ -217,7 +217,7 @@ class World:
     ) -> Obj:
         nano = int((self.now() - ago) * 1e9)
         if not ago:
-            # two events never have the same stamp, by which clients distinguish them
+            # Clients tell events apart by timestamp, so each must be unique.
             self._last_nano = nano = max(nano, self._last_nano + 1)
         return {
             "Type": type_,
@@ -229,7 +229,7 @@ class World:
         }
 
     def emit(self, host: FakeHost, type_: str, action: str, key: str, **attributes: str) -> None:
-        """Adds an event of one engine."""
+        """Emits an event on one engine."""
         host.bus.publish(_stamped(host, self._event(type_, action, key, attributes, "local")))
 
     def emit_container(self, host: FakeHost, container: Obj, action: str, **more: str) -> None:
@@ -252,7 +252,7 @@ class World:
     def emit_past_container(
         self, host: FakeHost, container: Obj, action: str, ago: float, more: Mapping[str, str]
     ) -> None:
-        """Adds a past container event; keeps the ring in order of time."""
+        """Adds a past container event, keeping the replay buffer in time order."""
         event = self._event(
             "container", action, container["Id"], {**_event_attributes(container), **more}, "local", ago
         )
@@ -291,7 +291,7 @@ def swarm_name(kind: str, obj: Obj) -> str:
 
 
 def pick(table: Mapping[str, Obj], ref: str, name: Callable[[Obj], str]) -> Obj | None:
-    """Finds an object by ID, then by name, then by a unique head of an ID."""
+    """Finds an object by ID, then by name, then by unique ID prefix."""
     if ref in table:
         return table[ref]
     for obj in table.values():

@@ -1,1 +1,1 @@
-"""What is wrong with the networks of a swarm, from what was read of them. Pure, for trace and doctor alike."""
+"""Derives network faults from a swarm's collected state. Pure functions, shared by trace and doctor."""

@@ -1,4 +1,4 @@
-"""A fault: its cause by name, in a sentence, with evidence and the mend."""
+"""A network fault: its cause, message, evidence and fix."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from backends.redaction import redacted_text
 
 
 class FaultCause(StrEnum):
-    """Causes by the names that scripts see; the order is by where they are, not by rank."""
+    """Cause IDs as scripts see them, ordered by layer rather than by severity."""
 
     # names
     NAME_NOT_FOUND = "name-not-found"
@@ -70,33 +70,33 @@ class FaultCause(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FaultLocation:
-    """Place of a fault, in names: a node, and for a way its two ends."""
+    """Location of a fault, by name: a node, or both ends of a path."""
 
     node: str = ""
     source: str = ""
     target: str = ""
 
     def record(self) -> dict[str, str]:
-        """Returns it as scripts get it."""
+        """Returns the location for JSON output."""
         return {"node": self.node, "from": self.source, "to": self.target}
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkFault:
-    """What is wrong, how that is known, and what mends it."""
+    """What is wrong, the evidence for it, and the fix."""
 
     cause: FaultCause
     message: str
     where: FaultLocation = FaultLocation()
     fix: str = ""
-    """Command to copy; empty where no command does it."""
+    """Command to copy; empty if no command fixes it."""
     fix_on: str = ""
     """Name of the node to run it on; empty for a manager."""
     evidence: tuple[str, ...] = ()
     networks: frozenset[str] = frozenset()
-    """IDs of the networks that suffer; empty for all of the node."""
+    """IDs of the affected networks; empty for all networks on the node."""
     address: str = ""
-    """The container's address that it is about; empty for all."""
+    """Address of the affected container; empty for all."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "sentence", redacted_text(self.message))
@@ -104,6 +104,6 @@ class NetworkFault:
 
     @property
     def location_text(self) -> str:
-        """Where it is, in a few words: a node, or both ends of a way."""
+        """Short location text: a node, or both ends of a path."""
         ends = filter(None, (self.where.source, self.where.target))
         return self.where.node or " → ".join(ends) or "swarm"

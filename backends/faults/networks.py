@@ -1,4 +1,4 @@
-"""Faults of networks themselves: their subnets and their addresses."""
+"""Faults in the subnets and addresses of networks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.state.wording import listing
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds subnets that overlap, pools that are used up, and addresses with two owners."""
+    """Finds overlapping subnets, exhausted pools and duplicate addresses."""
     routes = _routes(view)
     in_use = used_subnets(view.snapshot, routes)
     index, reported = relations(view.snapshot), set[frozenset[str]]()
@@ -61,7 +61,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def _routes(view: NetworkState) -> list[SubnetRoute]:
-    """Returns the routes of the nodes, without those of docker's own bridges."""
+    """Returns the nodes' routes, except those of Docker's own bridges."""
     routes = []
     for node_id, node in view.nodes.items():
         bridges = {one.name for one in node.interfaces if one.kind == "bridge"}
@@ -72,7 +72,7 @@ def _routes(view: NetworkState) -> list[SubnetRoute]:
 
 
 def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
-    """Returns the fault of an overlay that the swarm could not give a subnet: the engine tells no reason."""
+    """Returns the fault for an overlay that got no subnet; the engine gives no reason."""
     available = free_subnets(used_subnets(view.snapshot), pools(view.snapshot, True))
     if available:
         return NetworkFault(
@@ -97,11 +97,11 @@ def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
 
 
 def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds addresses of overlays that two containers have."""
+    """Finds overlay addresses that are used by more than one container."""
     owners: dict[str, list[str]] = {}
     for node_id, node in view.nodes.items():
         for name, address, _ in node.held:
-            if "-" not in name and "_" not in name:  # else a network's own or a load balancer's
+            if "-" not in name and "_" not in name:  # the other namespaces belong to a network or a load balancer
                 owners.setdefault(address, []).append(view.name(node_id))
     duplicates = {address: nodes for address, nodes in owners.items() if len(nodes) > 1}
     if not duplicates:
@@ -114,7 +114,7 @@ def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
-    """Returns the fault of an address with several owners."""
+    """Returns the fault for an address with several owners."""
     node_names = listing(sorted(set(nodes)))
     return NetworkFault(
         FaultCause.DUPLICATE_ADDRESS,

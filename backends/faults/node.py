@@ -1,4 +1,4 @@
-"""Faults of a node itself: its engine, its kernel, its packet filter, its interfaces."""
+"""Faults of a single node: its engine, kernel, firewall and interfaces."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
-#: Kernel modules without which a swarm carries nothing, and what needs them.
+#: Kernel modules that swarm networking requires, and what needs each.
 _REQUIRED_MODULES = {
     "vxlan": "overlays between nodes need it",
     "ip_vs": "virtual IPs and ports published through the mesh need it",
 }
-#: Names that docker gives to the node's end of a container's interface.
+#: Name that Docker gives the host end of a container's veth pair.
 _DOCKER_VETH = re.compile(r"veth[0-9a-f]{7}")
-#: Programs that hold published ports for docker.
+#: Processes that bind published ports for Docker.
 _DOCKER_PROCESSES = frozenset({"dockerd", "docker-proxy", "rootlesskit", "com.docker.backend"})
 _RULE = re.compile(r"(?P<table>\S+) \[(?P<packets>\d+):\d+\] -A (?P<chain>\S+) (?P<rest>.*)")
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds what is wrong with each node."""
+    """Finds the faults of each node."""
     for swarm_node in view.snapshot.nodes.values():
         if swarm_node.state == "down":
             why = f": {swarm_node.message}" if swarm_node.message else ""
@@ -60,7 +60,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         yield from _stale_ports(view, node_id, node)
         yield from _taken_ports(view, node_id, node)
         for link in node.interfaces:
-            # Nobody has the other end while a container starts or ends.
+            # The other end has no owner while a container starts or stops.
             held = any(peer == link.index for _, _, peer in node.held)
             if _DOCKER_VETH.fullmatch(link.name) and not link.master and held:
                 bridge, address = _bridge(node, link)
@@ -75,7 +75,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:
-    """Returns the bridge that an interface was plugged into, and the address behind it: the bridge is in its subnet."""
+    """Returns the bridge that an interface belongs to, found by subnet, and the address behind the interface."""
     for _, address, peer in node.held:
         for link in node.interfaces:
             if (
@@ -102,7 +102,7 @@ def _modules(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
-    """Yields table, packets so far, chain and the rest of each rule."""
+    """Yields the table, packet count, chain and remainder of each rule."""
     for text in texts:
         match = _RULE.fullmatch(text)
         if match:
@@ -110,8 +110,10 @@ def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
 
 
 def delete_rule(table: str, chain: str, rule: str) -> str:
-    """Returns the command that deletes a rule. The quotes of ``iptables-save`` are not those of a shell, which would
-    run a ``$(…)`` in a comment."""
+    """Returns the command that deletes a rule.
+
+    The rule is requoted: with the quoting of ``iptables-save``, a shell would run a ``$(…)`` in a comment.
+    """
     args = (
         re.sub(r"\\(.)", r"\1", quoted) or plain for quoted, plain in re.findall(r'"((?:[^"\\]|\\.)*+)"|(\S+)', rule)
     )
@@ -119,8 +121,10 @@ def delete_rule(table: str, chain: str, rule: str) -> str:
 
 
 def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[str]:
-    """Returns the commands that take away the rules that stop a port, such as ``7946 tcp``, or ``ESP``, which has none;
-    only those that packets have met, and that are meant for one sender or all."""
+    """Returns commands that delete the rules blocking a port, such as ``7946 tcp`` or ``ESP``.
+
+    Only rules that have matched packets and that apply to ``source`` or to all senders count.
+    """
     number, _, protocol = port.partition(" ")
     commands = []
     for table, packets, chain, rest in rules(texts):
@@ -137,9 +141,11 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
 
 
 def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
-    """Returns the commands that let a sender's packets in at a node with these rules: they take away those that stop
-    them. Where none is found though packets ``arrived``, or only what is allowed comes in, a new one lets them in; else
-    no command on the node helps."""
+    """Returns the commands that let a sender's packets into a node with these rules.
+
+    Blocking rules are deleted. If there are none, but packets ``arrived`` or the INPUT policy is DROP, an ACCEPT rule
+    is added. Otherwise no command on the node helps.
+    """
     texts = tuple(texts)
     deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))
     if deletions or not (arrived or any(text.startswith("filter :INPUT DROP") for text in texts)):
@@ -153,13 +159,13 @@ def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool 
 
 
 def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Finds a packet filter without the way into docker's chains."""
+    """Finds firewalls that lack the jumps to Docker's chains."""
     engine = view.snapshot.engines.get(node_id) or view.snapshot.engine
     if not node.rules or (engine is not None and engine.firewall.startswith("nftables")):
         return
     chains = {text for text in node.rules if " :" in text}
     if not any(" :DOCKER" in text for text in chains) and not _publishes(view, node_id):
-        return  # this engine makes no rules
+        return  # this engine does not manage iptables
     jumps = {(table, chain) for table, _, chain, rest in rules(node.rules) if "-j DOCKER" in rest}
     lacking = [
         what
@@ -186,7 +192,7 @@ def _publishes(view: NetworkState, node_id: str) -> bool:
 
 
 def _stale_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Finds rules that send a port to an address that nobody has any more."""
+    """Finds DNAT rules that point to an address that is no longer in use."""
     local_addresses = {address for _, address, _ in node.held}
     local_addresses |= {address.partition("/")[0] for one in node.interfaces for address in one.addresses}
     bridges = [one for one in node.interfaces if one.kind == "bridge"]
@@ -195,7 +201,7 @@ def _stale_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
         if table != "nat" or to is None or to[2] in local_addresses or not node.held:
             continue
         if not any(_within(to[2], address) for one in bridges for address in one.addresses):
-            continue  # not a container's
+            continue  # not a container address
         name = view.name(node_id)
         yield NetworkFault(
             FaultCause.STALE_PORT_RULE,
@@ -217,7 +223,7 @@ def _within(address: str, subnet: str) -> bool:
 
 
 def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Finds programs on a port that the swarm needs there."""
+    """Finds processes that use a port the swarm needs."""
     name, swarm = view.name(node_id), view.snapshot.swarm
     data = swarm.data_path_port if swarm is not None else 4789
     published = {(port.port, port.protocol): port.name for port in relations(view.snapshot).ports if port.service_id}
@@ -240,7 +246,7 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
             (command_line("ss -lnp sport =", f":{listener.port}"),),
         )
     for link in node.interfaces:
-        # One that is down has no port. Docker makes each of its own here, and moves it away some milliseconds later.
+        # An interface that is down binds no port. Docker creates its own here and moves them milliseconds later.
         if link.kind == "vxlan" and link.port == data and link.up:
             message = f"{link.name} on {name} uses UDP {data} too, the port of the swarm's overlays."
             yield NetworkFault(

@@ -1,4 +1,4 @@
-"""Faults between nodes that show in what each knows of the others."""
+"""Faults between nodes that are visible in each node's peer, neighbour and forwarding tables."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.inside import responses
 from backends.model import Network
 from backends.quoting import command_line
 
-#: Parts of an overlay on a node, and what is lost with each.
+#: Interface kinds of an overlay, and the effect when each is down.
 _PARTS = {
     "vxlan": "its containers there reach no other node",
     "bridge": "its containers there reach nobody",
@@ -21,7 +21,7 @@ _PARTS = {
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds nodes that have lost each other, and packets that are sent to the wrong one."""
+    """Finds nodes that have lost gossip contact, and entries that send packets to the wrong node."""
     reported: set[frozenset[str]] = set()
     for (node_id, network_id), local_network in view.networks.items():
         peers = {peer.address for peer in local_network.peers}
@@ -36,7 +36,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 or not address
                 or not _is_established(view, local_network, other.id)
             ):
-                continue  # it takes no part in that network, or has just come
+                continue  # it is not on that network, or has just joined
             reported.add(pair)
             yield gossip_lost(view, node_id, other.id, local_network)
     for (node_id, network_id), overlay in view.overlays.items():
@@ -44,12 +44,12 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         if network is None or not any(one.kind == "vxlan" for one in overlay.interfaces):
             continue
         if not _is_established(view, network, node_id):
-            continue  # what it knows of the others is still on its way
+            continue  # its peer entries are still propagating
         off = [_interface_fault(view, network, node_id, one) for one in overlay.interfaces if _is_down(one)]
         settled = {"", *(address for _, address in view.settled(network))}
-        yield from (one for one in off if one.address in settled)  # others may be about to begin
+        yield from (one for one in off if one.address in settled)  # other tasks may be about to start
         if any(not one.address for one in off):
-            continue  # the kernel forgets what it knows of the others then
+            continue  # the kernel flushes the peer entries in that case
         for task, address in view.settled(network):
             if task.node_id != node_id and frozenset((node_id, task.node_id)) not in reported:
                 yield from stale_entries(view, network, node_id, task.node_id, address)
@@ -60,7 +60,7 @@ def _is_down(link: responses.NetInterface) -> bool:
 
 
 def _interface_fault(view: NetworkState, network: Network, node_id: str, link: responses.NetInterface) -> NetworkFault:
-    """Returns the fault of a part of an overlay that is switched off on a node, or plugged into nothing."""
+    """Returns the fault for an overlay interface that is down or not attached to a bridge."""
     name, effect, state = view.name(node_id), _PARTS[link.kind], "plugged into no bridge" if link.up else "switched off"
     held = view.nodes[node_id].held if node_id in view.nodes else ()
     return NetworkFault(
@@ -76,12 +76,12 @@ def _interface_fault(view: NetworkState, network: Network, node_id: str, link: r
 
 
 def _is_established(view: NetworkState, network: Network, node_id: str) -> bool:
-    """Tells whether a node has taken part in a network for a while."""
+    """Returns whether a node has been on a network long enough to know its peers."""
     return network.ingress or any(task.node_id == node_id for task, _ in view.settled(network))
 
 
 def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Network) -> NetworkFault:
-    """Returns the fault of two nodes of which one does not list the other."""
+    """Returns the fault for a node that does not list another as a peer."""
     name, other, other_node = view.name(node_id), view.name(other_id), view.nodes.get(other_id)
     return NetworkFault(
         FaultCause.GOSSIP_BLOCKED,
@@ -99,7 +99,7 @@ def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Networ
 
 
 def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evidence: str) -> NetworkFault:
-    """Returns the fault of a node that has told the swarm an address at which others do not reach it."""
+    """Returns the fault for a node that advertises an address at which others cannot reach it."""
     name, address, observed = view.name(node_id), view.address(node_id), view.seen_at(node_id)
     return NetworkFault(
         FaultCause.NODE_ADDRESS,
@@ -119,7 +119,7 @@ def _in_overlay(network: Network, command: str) -> str:
 
 
 def mac_address(view: NetworkState, network_id: str, node_id: str, address: str) -> str:
-    """Returns the hardware address of a container: as its engine tells, else as docker makes it of the address."""
+    """Returns a container's MAC address as its engine reports it, or else as Docker derives it from the IP."""
     peer = view.networks.get((node_id, network_id))
     macs = {one.ipv4.partition("/")[0]: one.mac for one in peer.endpoints} if peer is not None else {}
     return macs.get(address) or "02:42:" + ":".join(f"{int(part):02x}" for part in address.split("."))
@@ -128,7 +128,7 @@ def mac_address(view: NetworkState, network_id: str, node_id: str, address: str)
 def stale_entries(
     view: NetworkState, network: Network, node_id: str, other_id: str, address: str
 ) -> Iterator[NetworkFault]:
-    """Finds out whether a node sends packets for a container on another one to the right place."""
+    """Checks a node's neighbour and forwarding entries for a container on another node."""
     overlay = view.overlays[node_id, network.id]
     name, other, other_address = view.name(node_id), view.name(other_id), view.address(other_id)
     file = f"/run/docker/netns/{network.id[:10]}"

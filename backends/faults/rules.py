@@ -1,4 +1,4 @@
-"""All faults that show in what was read, without anything being tried."""
+"""All faults that can be detected passively, without sending packets."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.faults.view import NetworkState
 
 
 def faults(view: NetworkState) -> tuple[NetworkFault, ...]:
-    """Returns what is wrong, each fault once."""
+    """Returns all faults, without duplicates."""
     return tuple(dict.fromkeys(_all(view)))
 
 

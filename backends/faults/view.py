@@ -1,4 +1,4 @@
-"""All that was read of nodes, networks and containers at one moment."""
+"""Point-in-time network state of nodes, networks and containers."""
 
 from __future__ import annotations
 
@@ -16,39 +16,39 @@ from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.state.relations import relations
 
 _Response = TypeVar("_Found")
-#: Seconds in which an engine has to tell of a network on a node that answers; later it counts as hung.
+#: Seconds an engine on a responsive node has to inspect a network before it counts as hung.
 _ENGINE_TIMEOUT = 8.0
-#: The same where the node itself could not be entered: then nothing is said of its engine.
+#: The same for a node without a probe; its engine is then not reported as hung.
 _ENGINE_TIMEOUT_WITHOUT_PROBE = 4.0
-#: Seconds in which a new state may not be known everywhere yet.
+#: Seconds that a change may take to propagate to all nodes.
 SETTLE_TIME = 10.0
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkState:
-    """What was read; what could not be is missing, and ``entered`` tells why."""
+    """Collected network state. Unreadable parts are missing, and ``access`` gives the reason."""
 
     snapshot: Snapshot
     access: Mapping[str, NodeAccess] = field(default_factory=dict)
-    """How each node was entered, or why it was not, by its ID."""
+    """How each node was accessed, or why it could not be, by node ID."""
     nodes: Mapping[str, responses.NodeNetState] = field(default_factory=dict)
     hung: Mapping[str, str] = field(default_factory=dict)
-    """Reason by the ID of a node whose engine does not answer."""
+    """Reason by node ID, for engines that do not respond."""
     networks: Mapping[tuple[str, str], Network] = field(default_factory=dict)
-    """Each node's own idea of a network, by both IDs."""
+    """Each node's local view of a network, by node ID and network ID."""
     overlays: Mapping[tuple[str, str], responses.Overlay] = field(default_factory=dict)
     balancers: Mapping[tuple[str, str], responses.Balancer] = field(default_factory=dict)
     containers: Mapping[str, responses.ContainerNetState] = field(default_factory=dict)
     at: float = 0.0
-    """Time of the reading, by the engine's clock."""
+    """Collection time, by the engine's clock."""
 
     def name(self, node_id: str) -> str:
-        """Returns the name of a node, which no other has."""
+        """Returns a node's unique name."""
         names = relations(self.snapshot).node_names
         return names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
 
     def address(self, node_id: str) -> str:
-        """Returns the address at which a node's overlays are reached: the one among its own that others list."""
+        """Returns a node's overlay address: the one of its addresses that other nodes list as a peer."""
         peer_addresses = {peer.address for network in self.networks.values() for peer in network.peers}
         node = self.nodes.get(node_id)
         own = [text.partition("/")[0] for one in node.interfaces for text in one.addresses] if node is not None else []
@@ -61,14 +61,16 @@ class NetworkState:
         return next((address for address in own if address in peer_addresses), advertised)
 
     def seen_at(self, node_id: str) -> str:
-        """Returns the address at which the managers see a node that has told the swarm another one; else nothing."""
+        """Returns the address at which the managers see a node, if it advertises a different one; else empty."""
         node = self.snapshot.nodes.get(node_id)
         address = node.address if node is not None else ""
         return address if address not in ("", "0.0.0.0", self.address(node_id)) else ""
 
     def settled(self, network: Network) -> Iterator[tuple[Task, str]]:
-        """Yields the running tasks on a network with their addresses there, without those that have just started: word
-        of them takes a moment to each node."""
+        """Yields the running tasks on a network with their addresses.
+
+        Tasks that have just started are skipped, since not every node knows them yet.
+        """
         for task in relations(self.snapshot).tasks_in(network.id):
             if task.state == "running" and task.desired_state == "running" and self.age(task) > SETTLE_TIME:
                 for attachment in task.networks:
@@ -81,7 +83,7 @@ class NetworkState:
         return (self.snapshot.swarm.data_path_port if self.snapshot.swarm is not None else 0) or 4789
 
     def held(self, service_id: str, network_id: str = "") -> set[str]:
-        """Returns the addresses of a service's tasks, on one network or all, those that have just ended included."""
+        """Returns the addresses of a service's tasks on one network or all, including tasks that just stopped."""
         return self._addresses(service_id, network_id, past=False)
 
     def past(self, service_id: str) -> set[str]:
@@ -99,7 +101,7 @@ class NetworkState:
         }
 
     def age(self, task: Task) -> float:
-        """Returns the seconds since a task came into its state."""
+        """Returns the seconds since a task entered its current state."""
         return self.at - task.since if task.since is not None else 0.0
 
 
@@ -110,8 +112,10 @@ async def read(
     containers: Iterable[tuple[str, str]] = (),
     env_terms: Collection[str] = (),
 ) -> NetworkState:
-    """Reads nodes by their IDs, each with its part of ``networks``, and containers by (node, ID). ``words`` are looked
-    for in their environment. Sends nothing into any network. Never raises ``BackendError``."""
+    """Reads nodes by ID, each with its part of ``networks``, and containers by (node, ID).
+
+    ``env_terms`` are searched for in the containers' environment. Sends no packets. Never raises ``BackendError``.
+    """
     inside, snapshot = cluster.inside, cluster.snapshot
     access = {one.node_id: one for one in await inside.check_access(nodes)}
     probed = [id for id, one in access.items() if one.method is not None]
@@ -120,7 +124,7 @@ async def read(
     hung: dict[str, str] = {}
 
     async def inspect_network(node: str, network: Network) -> Value | None:
-        """Asks a node's engine for a network; it does not know those that it has no part in."""
+        """Inspects a network on a node's engine, which knows only the networks it is on."""
         try:
             async with asyncio.timeout(_ENGINE_TIMEOUT if node in probed else _ENGINE_TIMEOUT_WITHOUT_PROBE):
                 return await (await cluster.engine_at(node)).network(network.id)
@@ -128,7 +132,7 @@ async def read(
             if node in probed:
                 hung[node] = f"it did not answer within {_ENGINE_TIMEOUT:g} s"
         except ApiError:
-            pass  # it takes no part in that network
+            pass  # the node is not on that network
         except BackendError as error:
             link = cluster.snapshot.links.get(node)
             if node in probed and link is not None and link.state is not LinkState.DENIED:
@@ -147,7 +151,7 @@ async def read(
             {id: query(node, responses.ContainerNetState, "container", id) for node, id in containers if node in probed}
         ),
     )
-    hung = {node: why for node, why in hung.items() if node in results[0]}  # else the node itself is silent
+    hung = {node: why for node, why in hung.items() if node in results[0]}  # otherwise the node itself is unresponsive
     local_networks = {key: one for key, one in results[1].items() if isinstance(one, Network)}
     engine = snapshot.engine
     clock_offset = engine.clock.significant if engine is not None and engine.clock is not None else 0.0
@@ -155,7 +159,7 @@ async def read(
 
 
 def balancer_of(network: Network) -> str:
-    """Returns the name of the network that holds the load balancer of an overlay."""
+    """Returns the name of the network namespace that holds an overlay's load balancer."""
     return "ingress_sbox" if network.ingress else f"lb_{network.id[:9]}"
 
 

@@ -1,4 +1,4 @@
-"""Faults of virtual addresses: of the load balancers that they lead to, on each node."""
+"""Faults of virtual IPs and of the load balancers behind them on each node."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.state.wording import listing
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds load balancers that forward nothing, or send to nobody."""
+    """Finds load balancers that do not forward, or have missing or stale backends."""
     for (node_id, network_id), balancer in view.balancers.items():
         network = view.snapshot.networks.get(network_id)
         if network is None or not balancer.balances or not balancer.marked:
@@ -60,7 +60,7 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
 
 
 def stale_endpoint(service: str, stale: list[str], node: str, what: str, network_id: str) -> NetworkFault:
-    """Returns the fault of addresses that are still given out although no task has them."""
+    """Returns the fault for addresses that are still in use as backends although no task has them."""
     return NetworkFault(
         FaultCause.STALE_ENDPOINT,
         f"On {node} {what} of {service} still leads to {listing(stale)}, which no task has any more.",

@@ -1,1 +1,1 @@
-"""Files of containers: folders listed, files read, copied and written, on any node."""
+"""Lists, reads, copies and writes files in containers on any node."""

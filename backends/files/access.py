@@ -30,7 +30,7 @@ GENERATED = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 _BUILT_IN = {"/": "root", "/dev": "tmpfs", "/proc": "kernel", "/sys": "kernel", **dict.fromkeys(GENERATED, "generated")}
 #: Root, then the container's own user: without capabilities root cannot read that user's files.
 _USERS = ("0", "")
-#: Limits in bytes and seconds for a program of the image, which may be anything. One that is fed has no time limit.
+#: Output limit in bytes and timeout in seconds for an untrusted program in the image. No timeout if it reads stdin.
 _MAX_OUTPUT, _RUN_TIMEOUT = 16 << 20, 30.0
 #: Runs its arguments after expanding their octal escapes: JSON carries only UTF-8.
 _UNESCAPE = 'for word; do shift; set -- "$@" "$(printf %b "$word")"; done; exec "$@"'
@@ -60,7 +60,7 @@ class _EmptyArchive(Exception):
 
 
 def is_below(path: str, folder: str) -> bool:
-    """Tells whether a path is the folder or inside it."""
+    """Whether a path is the directory or inside it."""
     return f"{path}/".startswith(f"{folder.rstrip('/')}/")
 
 
@@ -101,7 +101,7 @@ class ContainerFiles:
         return self.mounts[max((point for point in self.mounts if is_below(path, point)), key=len)]
 
     def is_hidden(self, path: str) -> bool:
-        """Tells whether the engine cannot see a resolved path."""
+        """Whether a resolved path is invisible to the engine."""
         return self.mount_of(path).type in ("tmpfs", "kernel")
 
     def hidden_error(self, path: str, *, writing: bool = False, reason: str = "") -> BackendError:
@@ -116,8 +116,10 @@ class ContainerFiles:
         return BackendError(f"{message} {reason}".strip(), hint=f"A command in it does: {command}")
 
     async def resolve(self, path: str, *, follow: bool = True) -> str:
-        """Returns a path without links; without ``follow`` its last part may be one. As in ``docker cp``, ``a/../b``
-        is ``b``. Links that the engine cannot see are left."""
+        """Resolves the symlinks in a path; without ``follow``, the last component is not resolved.
+
+        As in ``docker cp``, ``a/../b`` is ``b``. Links that the engine cannot see stay unresolved.
+        """
         resolved, names = "/", [name for name in posixpath.normpath(f"/{path}").split("/") if name]
         for count, name in enumerate(names, 1):
             resolved = posixpath.join(resolved, name)
@@ -135,7 +137,7 @@ class ContainerFiles:
         return resolved
 
     async def find(self, path: str, *, follow: bool = True) -> tuple[str, PathStat | None]:
-        """Resolves a path, and returns it with what is there."""
+        """Returns a resolved path and its metadata."""
         path = await self.resolve(path, follow=follow)
         entry = await self.stat(path)
         if follow and entry is not None and entry.target:
@@ -143,7 +145,7 @@ class ContainerFiles:
         return path, entry
 
     async def stat(self, path: str) -> PathStat | None:
-        """Looks up a resolved path; ``None`` where there is nothing."""
+        """Returns the metadata of a resolved path; ``None`` if it does not exist."""
         if not self.is_hidden(path):
             return await self.engine.path_stat(self.container.id, path)
         for user in _USERS:
@@ -242,7 +244,7 @@ async def _feed(session: HijackedExec, source: BinaryIO) -> None:
 
 
 class _TarFailed(Exception):
-    """The container's ``tar`` is missing or failed; the text is a sentence."""
+    """The container's ``tar`` is missing or failed."""
 
 
 class _TarOutput(io.RawIOBase):

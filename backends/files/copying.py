@@ -1,5 +1,7 @@
-"""Copies between this machine and containers. Paths mean what they mean to ``docker cp``, but a copy is staged until
-it is complete, and replaces nothing but files."""
+"""Copies between this machine and containers.
+
+Paths work as in ``docker cp``, but a copy is staged until it is complete and only ever replaces files.
+"""
 
 from __future__ import annotations
 
@@ -28,17 +30,17 @@ from backends.model import Container
 
 
 def _means_contents(path: str) -> bool:
-    """``dir/.`` stands for what is in the folder."""
+    """``dir/.`` means the directory's contents."""
     return posixpath.basename(path.rstrip("/")) == "."
 
 
 def _means_folder(path: str) -> bool:
-    """``link/`` and ``link/.`` stand for the folder that the link points to."""
+    """``link/`` and ``link/.`` mean the directory that the link points to."""
     return path.endswith("/") or _means_contents(path)
 
 
 def absolute(path: str) -> str:
-    """Makes a local path absolute, and keeps an ending that has a meaning."""
+    """Makes a local path absolute, keeping a trailing ``/`` or ``/.``."""
     ending = "/." if _means_contents(path) else "/" if _means_folder(path) else ""
     return os.path.abspath(path).rstrip("/") + ending or "/"
 
@@ -53,8 +55,10 @@ async def copy_out(
     *,
     follow_link: bool = False,
 ) -> Path:
-    """Copies a file or folder to this machine; into ``target`` where that is a folder. Returns its place. Raises
-    ``BackendError``."""
+    """Copies a file or directory to this machine, into ``target`` if that is a directory.
+
+    Returns the destination path. Raises ``BackendError``.
+    """
     files = await ContainerFiles.open(cluster, container)
     path, entry = await files.find(source, follow=follow_link or _means_folder(source))
     if entry is None:
@@ -88,7 +92,7 @@ def _overwrite_of(file: Path, mode: int) -> Overwrite:
 async def _download(
     files: ContainerFiles, path: str, destination: Path, progress: CopyProgress, confirm: Confirm, *, merge: bool
 ) -> None:
-    """Asks after the transfer what a merge may replace: only then is that known."""
+    """Downloads a copy. A merge is confirmed after the transfer, when the files it replaces are known."""
     copy = StagedCopy(destination, progress, merge=merge)
     try:
         replaced = await files.read(path, copy.unpack)
@@ -110,8 +114,10 @@ async def copy_in(
     follow_link: bool = False,
     archive: bool = False,
 ) -> str:
-    """Copies a file or folder into a container; into ``target`` where that is a folder. Returns its place. Raises
-    ``BackendError``."""
+    """Copies a file or directory into a container, into ``target`` if that is a directory.
+
+    Returns the destination path. Raises ``BackendError``.
+    """
     try:
         name, items = await asyncio.to_thread(_scan_source, source, follow_link, progress)
     except OSError as error:

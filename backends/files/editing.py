@@ -1,4 +1,4 @@
-"""One file of a container as a text that is edited: owner and mode are kept, and a change made meanwhile is noticed."""
+"""Edits a container's file, preserving its owner and mode and detecting concurrent changes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.files.tree import CopyProgress, Item, read_member
 from backends.files.writing import Confirm, Overwrite, check_writable, put, refuse_risk
 from backends.model import Container
 
-#: Bytes of the largest file that is edited.
+#: Maximum size in bytes of an editable file.
 MAX_EDIT_SIZE = 8 * 1024 * 1024
 
 
@@ -24,13 +24,13 @@ class FileContent:
     """File in a container as it was read."""
 
     path: str
-    """Its own, also where it was asked for by a link."""
+    """The real path, with symlinks resolved."""
     entry: Entry
     data: bytes
 
     @property
     def is_complete(self) -> bool:
-        """True unless only its beginning was read."""
+        """False if the data is truncated."""
         return len(self.data) == self.entry.size
 
     @property
@@ -39,7 +39,7 @@ class FileContent:
 
 
 class FileChanged(Conflict):
-    """Somebody else has written the file since it was read; ``now`` is what it is."""
+    """The file was modified since it was read. ``current`` is its new content."""
 
     def __init__(self, current: FileContent) -> None:
         super().__init__(f"{current.path} was changed meanwhile.", status=409)
@@ -49,12 +49,12 @@ class FileChanged(Conflict):
 async def read_content(
     cluster: Cluster, container: Container, path: str, max_bytes: int = MAX_EDIT_SIZE
 ) -> FileContent:
-    """Reads a file, at most so many bytes of it. Raises ``BackendError``."""
+    """Reads up to ``max_bytes`` of a file. Raises ``BackendError``."""
     return await read_file(await ContainerFiles.open(cluster, container), path, max_bytes)
 
 
 async def read_for_editing(cluster: Cluster, container: Container, path: str) -> FileContent:
-    """Reads a file, unless it is clear already that it cannot be written back. Raises ``BackendError``."""
+    """Reads a file, failing early if it cannot be written back. Raises ``BackendError``."""
     files = await ContainerFiles.open(cluster, container, writing=True)
     content = await read_file(files, path)
     check_writable(files, content.path)
@@ -76,8 +76,10 @@ async def read_file(files: ContainerFiles, path: str, max_bytes: int = MAX_EDIT_
 async def write_content(
     cluster: Cluster, container: Container, old: FileContent, data: bytes, confirm: Confirm = refuse_risk
 ) -> str:
-    """Writes a file that was read before, with its owner and mode; returns a warning, if there is one. Raises
-    ``ChangedMeanwhile`` where it is no longer ``old``, and ``BackendError``."""
+    """Writes a file back with its owner and mode, and returns a warning if there is one.
+
+    Raises ``FileChanged`` if it no longer matches ``old``, and ``BackendError``.
+    """
     files = await ContainerFiles.open(cluster, container, writing=True)
 
     async def check_unchanged() -> None:
@@ -87,7 +89,7 @@ async def write_content(
 
     async def confirm_unchanged(overwrite: Overwrite) -> None:
         await confirm(overwrite)
-        await check_unchanged()  # a question may have been open for long
+        await check_unchanged()  # the prompt may have been open for a while
 
     await check_unchanged()
     header, progress = tarfile.TarInfo(), CopyProgress()

@@ -1,4 +1,4 @@
-"""Folders of a container as entries: listed by its own ``find`` and ``stat``, else read from tar headers."""
+"""Lists a container's directories with its own ``find`` and ``stat``, or else from tar headers."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from backends.errors import BackendError, NotFound
 from backends.files.access import ContainerFiles
 from backends.model import Container
 
-#: Six numbers and names, then the path, which may have any character.
+#: Six numbers and names, then the path, which may contain any character.
 _FORMAT = "%f %s %u %U %g %Y %n"
-#: Bytes and seconds after which a tar stream is left: it has the contents of all files, those of subfolders included.
+#: Limits in bytes and seconds for reading a tar stream, which contains all files recursively.
 _MAX_BYTES, _TIMEOUT = 512 * 1024 * 1024, 8.0
 
 
@@ -51,7 +51,7 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class Folder:
-    """Contents of a folder. ``partial`` tells that there is more: it could not be read to the end in time."""
+    """The contents of a directory. ``partial`` is true if it could not be read completely within the limits."""
 
     path: str
     entries: tuple[Entry, ...]
@@ -59,7 +59,7 @@ class Folder:
 
 
 async def list_folder(cluster: Cluster, container: Container, path: str) -> Folder:
-    """Lists a folder. Raises ``NotFound`` where there is none, and other errors of the engine."""
+    """Lists a directory. Raises ``NotFound`` if it does not exist, and other engine errors."""
     files = await ContainerFiles.open(cluster, container)
     path, info = await files.find(path)
     if info is None or not info.is_folder:
@@ -80,7 +80,7 @@ async def entries_in(files: ContainerFiles, path: str) -> Folder:
 
 
 def read_rows(text: str, base: str) -> tuple[Entry, ...]:
-    """Reads the output of ``stat`` for what is in the folder ``base``. Pure."""
+    """Parses the output of ``stat`` for the entries of the directory ``base``. Pure."""
     entries: list[Entry] = []
     for row in text.removesuffix("\n").split("\n"):
         parts = row.split(" ", 6)
@@ -90,13 +90,13 @@ def read_rows(text: str, base: str) -> tuple[Entry, ...]:
                 owner_name = uid if owner == "UNKNOWN" else owner
                 name = path.removeprefix(base)
                 entries.append(Entry(name, int(mode, 16), int(size), int(uid), owner_name, int(gid), float(changed)))
-        elif entries:  # the name before has a line break in it
+        elif entries:  # the previous name contains a line break
             entries[-1] = replace(entries[-1], name=f"{entries[-1].name}\n{row}")
     return tuple(entries)
 
 
 def read_headers(stream: BinaryIO, path: str) -> Folder:
-    """Reads the entries of a folder from its tar stream, as far as that goes quickly."""
+    """Reads a directory's entries from its tar stream, up to the size and time limits."""
     entries: dict[str, Entry] = {}
     end = time.monotonic() + _TIMEOUT
     with tarfile.open(fileobj=stream, mode="r|", bufsize=1024 * 1024) as tar:

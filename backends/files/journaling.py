@@ -1,4 +1,4 @@
-"""The journal's entry of a file that is written in a container."""
+"""Journals writes to a container's files."""
 
 from __future__ import annotations
 
@@ -20,8 +20,10 @@ _T = TypeVar("_T")
 
 
 def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
-    """Writes the docker command that copies a file into a container, with its node where that is another one. What was
-    edited has no file here: its ``source`` is ``-``."""
+    """Returns the docker command that copies a file into a container, with ``-H`` if it is on another node.
+
+    Edited content has no local file, so its ``source`` is ``-``.
+    """
     snapshot = changer.cluster.snapshot
     node = snapshot.nodes.get(container.node_id)
     local = source if source == "-" else absolute(source)
@@ -32,8 +34,10 @@ def copy_line(changer: Changer, container: Container, source: str, target: str, 
 
 
 async def journaled(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:
-    """Writes a change to a container's files into the journal, before and after it. Raises ``ReadOnly``, ``OSError``
-    where the journal cannot be written, and what ``work`` raises."""
+    """Runs ``work`` and journals it before and after.
+
+    Raises ``ReadOnly``, ``OSError`` if the journal cannot be written, and whatever ``work`` raises.
+    """
     swarm, engine = cluster_ids(changer.cluster.snapshot)
     started = changer.now()
     entry = JournalEntry(

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from backends.state.wording import listing, plural
 
-#: Different changes that are spelled out; the files of further ones are counted.
+#: Maximum number of distinct changes described; the remaining files are only counted.
 _MAX_GROUPS = 3
 
 

@@ -1,5 +1,7 @@
-"""Files of this machine as tar streams: packed for a container, and unpacked from one. No stream, however it is built,
-writes outside the target."""
+"""Packs local files into tar streams for a container, and unpacks streams from one.
+
+No stream, however it is crafted, can write outside the target.
+"""
 
 from __future__ import annotations
 
@@ -21,28 +23,28 @@ from backends.files.permissions import Permissions, describe_changes
 _T = TypeVar("_T")
 #: Bytes that are copied at once.
 BLOCK = 1024 * 1024
-#: End of the name of a folder in which a copy is staged.
+#: Name suffix of staging directories.
 PART = ".dnet-part"
-#: Limits of nested folders in an archive, and of links that lead to links.
+#: Maximum directory depth in an archive, and maximum length of a symlink chain.
 _MAX_DEPTH, _MAX_LINKS = 200, 40
 FILE, FOLDER, LINK, SPECIAL = "a file", "a folder", "a link", "a device, pipe or socket"
 
 
 @dataclass(slots=True)
 class CopyProgress:
-    """Bytes of a copy so far, counted by its thread."""
+    """The progress of a copy in bytes, updated by its thread."""
 
     done: int = 0
     total: int = 0
-    """0 where it is not known."""
+    """0 if unknown."""
     skipped: list[str] = field(default_factory=list)
-    """What a copy lacks, each with the reason."""
+    """The skipped entries, each with its reason."""
     warning: str = ""
-    """What to know although the copy is complete: a changed owner or mode, a staging folder that is left."""
+    """A warning about a completed copy: a changed owner or mode, or a leftover staging directory."""
 
 
 class CountingReader:
-    """Source whose bytes count."""
+    """Adds the bytes that are read to a ``CopyProgress``."""
 
     def __init__(self, source: BinaryIO, progress: CopyProgress) -> None:
         self._source, self._progress = source, progress
@@ -59,7 +61,7 @@ def kind_of(mode: int) -> str:
 
 
 def not_replaced(path: object, old: str, new: str) -> Conflict:
-    """The error for what stands in the way of a copy: only a file is ever replaced, and only by a file."""
+    """Returns the error for an existing entry that blocks a copy. Only a file is ever replaced, and only by a file."""
     hint = "Give another name, or remove it first."
     if old == new == FOLDER:
         hint = "SOURCE/. as the source copies its contents into that folder."
@@ -128,7 +130,7 @@ def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], 
                 tar.addfile(header)
                 continue
             with item.open() as file:
-                header.size = file.seek(0, os.SEEK_END)  # it may have changed while a question was open
+                header.size = file.seek(0, os.SEEK_END)  # it may have changed while a prompt was open
                 file.seek(0)
                 tar.addfile(header, cast(BinaryIO, CountingReader(file, progress)))
 
@@ -147,8 +149,11 @@ def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo,
 
 
 def destination_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
-    """Finds the place of a copy: in ``target`` where that is a folder, unless only ``contents`` go there. A link that
-    ``target`` names is followed. Raises ``Conflict``, ``NotFound`` and ``OSError``."""
+    """Returns the destination of a copy: inside ``target`` if that is a directory, or ``target`` itself for
+    ``contents``.
+
+    Follows ``target`` if it is a symlink. Raises ``Conflict``, ``NotFound`` and ``OSError``.
+    """
     destination = _follow(Path(target))
     if destination.is_dir():
         if contents:
@@ -194,7 +199,7 @@ def _kind_at(path: Path) -> str:
 
 
 class _StrictHeader(tarfile.TarInfo):
-    """Header of an archive that must have its end mark: ``tarfile`` takes any broken header for the end."""
+    """A header that requires the end-of-archive marker. ``tarfile`` treats any broken header as the end."""
 
     @classmethod
     def fromtarfile(cls, archive: tarfile.TarFile) -> Self:
@@ -221,8 +226,10 @@ class StagedCopy:
         return Path(self._stage, "part")
 
     def unpack(self, stream: BinaryIO) -> tuple[str, ...]:
-        """Stages a tar stream, in place of an earlier attempt. Returns the files that ``commit`` will replace. Raises
-        ``BackendError``, ``OSError`` and ``TarError``."""
+        """Stages a tar stream, replacing any earlier attempt. Returns the files that ``commit`` will replace.
+
+        Raises ``BackendError``, ``OSError`` and ``TarError``.
+        """
         self.discard()
         self._progress.done = 0
         folder = self._target if self._merge else self._target.parent
@@ -239,14 +246,16 @@ class StagedCopy:
         return tuple(str(path) for _, path in _moves(self._part, self._target, merge=self._merge) if path.exists())
 
     def permission_changes(self, *, done: bool = False) -> str:
-        """Says which of the replaced files get another owner or mode."""
+        """Describes which replaced files get a different owner or mode."""
         moves = _moves(self._part, self._target, merge=self._merge)
         files = [(str(path), permissions_of(path), permissions_of(part)) for part, path in moves if path.exists()]
         return describe_changes(files, done)
 
     def commit(self) -> None:
-        """Checks the target again, since a question may have been open, and puts the copy in place. Raises
-        ``BackendError`` and ``OSError``."""
+        """Moves the copy into place, after rechecking the target, which may have changed during a prompt.
+
+        Raises ``BackendError`` and ``OSError``.
+        """
         moves = _moves(self._part, self._target, merge=self._merge)
         for part in (part for part, path in moves if path.exists()):
             with contextlib.suppress(PermissionError), part.open("rb") as file:
@@ -269,7 +278,7 @@ class StagedCopy:
 
 
 def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
-    """Returns the folders, and what was left out."""
+    """Returns the directories and the skipped entries."""
     folders: dict[Path, tarfile.TarInfo] = {}
     links: dict[Path, str] = {}
     skipped: list[str] = []
@@ -308,8 +317,7 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
 
 
 def _inside(part: Path, name: str) -> Path | None:
-    """Returns the place of a member; ``None`` where its name leads elsewhere. The first part of it is the copied
-    thing itself."""
+    """Returns a member's destination; ``None`` if its name escapes ``part``. Its first component is the copied root."""
     components = name.split("/")
     if len(components) > _MAX_DEPTH:
         raise BackendError(f"Nothing was copied: folders are nested more than {_MAX_DEPTH} deep.")
@@ -319,11 +327,11 @@ def _inside(part: Path, name: str) -> Path | None:
 def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:
     with contextlib.suppress(OverflowError, ValueError):
         os.utime(path, (member.mtime, member.mtime))
-    path.chmod(member.mode & 0o1777)  # setuid and setgid would lend our identity to a foreign program
+    path.chmod(member.mode & 0o1777)  # setuid and setgid would let an untrusted program run as us
 
 
 def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
-    """Lists the renames that put a staged copy in place. Raises ``BackendError`` where one of them must not be made."""
+    """Lists the renames that put a staged copy in place. Raises ``BackendError`` if one of them is not allowed."""
     old, new = _kind_at(target), _kind_at(part)
     if merge and old == new == FOLDER:
         return [move for child in sorted(part.iterdir()) for move in _moves(child, target / child.name, merge=True)]

@@ -1,8 +1,8 @@
-"""Writes into a container without putting its old files at risk.
+"""Writes into a container without putting its existing files at risk.
 
-All data first goes into a staging folder with a name of its own, on the file system of its destination. Then the
-image's ``mv`` puts it in place. Where that cannot be done (the container is stopped, has no ``mv``, or its root has no
-capabilities; or folders are merged) the engine does it: unpacking a hard link replaces a file without needing space.
+All data first goes into a uniquely named staging directory on the destination's file system. The image's ``mv`` then
+puts it in place. If that is impossible (the container is stopped, has no ``mv``, or its root has no capabilities; or
+directories are merged), the engine does it: unpacking a hard link replaces a file without using extra space.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ from backends.state.wording import listing
 _T = TypeVar("_T")
 #: Seconds that removing a staging folder may take after a failure.
 _CLEANUP_TIMEOUT = 30.0
-#: Entries of a folder above which listing it is quicker than looking up each.
+#: Number of entries above which listing a directory is faster than looking up each entry.
 _MANY = 10
 
 
@@ -56,14 +56,14 @@ class Overwrite:
 
     paths: tuple[str, ...]
     risk: str = ""
-    """Why some cannot be staged, and what follows from that; empty where all can."""
+    """Why some files cannot be staged, and the consequences; empty if all can."""
     permissions: str = ""
-    """Which of them get another owner or mode; empty where none does."""
+    """Describes the files that get a different owner or mode, if any."""
     local: bool = False
     """The files are on this machine, not in the container."""
 
     def messages(self, container: str) -> tuple[str, ...]:
-        """Says what is lost, for a question."""
+        """Describes what is lost, for the confirmation prompt."""
         where = "on this machine" if self.local else f"in {container}"
         loss = f"This overwrites {listing(self.paths)} {where}; the old contents are not kept."
         return tuple(filter(None, (loss, self.permissions, self.risk)))
@@ -73,12 +73,12 @@ class Declined(BackendError):
     """An overwrite was not confirmed; nothing was written."""
 
 
-#: Hears of every overwrite before it begins, and raises ``Declined`` to prevent it.
+#: Called before every overwrite; raises ``Declined`` to prevent it.
 Confirm = Callable[[Overwrite], Awaitable[None]]
 
 
 async def refuse_risk(overwrite: Overwrite) -> None:
-    """The ``Confirm`` of a caller that cannot ask."""
+    """The ``Confirm`` for non-interactive callers."""
     if overwrite.risk:
         raise Declined(overwrite.risk)
 
@@ -91,7 +91,7 @@ def kind_at(entry: PathStat | None) -> str:
 
 
 def check_writable(files: ContainerFiles, path: str) -> None:
-    """Raises ``BackendError`` where the mounts tell that a resolved path cannot be written."""
+    """Raises ``BackendError`` if the mounts show that a resolved path cannot be written."""
     if files.is_hidden(path):
         raise files.hidden_error(path, writing=True)
     if files.mount_of(path).read_only:
@@ -107,8 +107,10 @@ async def put(
     *,
     merge: bool = False,
 ) -> None:
-    """Writes a file or folder at a resolved path, or with ``merge`` into that folder. Raises ``BackendError``; its
-    text, and that of a ``CancelledError``, says what has changed or is left, if anything."""
+    """Writes a file or directory at a resolved path, or with ``merge`` into that directory.
+
+    Raises ``BackendError``. Its message, and that of a ``CancelledError``, describes anything changed or left behind.
+    """
     await _Upload(files, path, items, progress, confirm, merge).run()
 
 
@@ -133,7 +135,7 @@ class _Upload:
         self._mounted: list[str] = []
         self._stages: set[str] = set()
         self._state = ""
-        """What has changed for good, in case it ends now."""
+        """Describes the permanent changes so far, for the error message if the upload stops now."""
         self._spool: tempfile.TemporaryDirectory[str] | None = None
 
     async def run(self) -> None:
@@ -147,7 +149,7 @@ class _Upload:
         await self._compare()
         in_place = [await _InPlace.open(self._files, path) for path in self._mounted]
         if self._replaced or in_place:
-            # The engine's own files, such as /etc/hosts, are generated anew at each start: nothing there can be lost.
+            # The engine regenerates its own files, such as /etc/hosts, at each start, so nothing in them can be lost.
             risky = [path for path in self._mounted if self._files.mount_of(path).type != "generated"]
             risk = (
                 f"{listing(risky)} {'is' if len(risky) == 1 else 'are each'} mounted from the node, and can only be "
@@ -198,7 +200,10 @@ class _Upload:
         return posixpath.join(self._path, name) if name else self._path
 
     async def _compare(self) -> None:
-        """Sorts the items by what is in their place now. Raises ``Conflict`` for what must not be replaced."""
+        """Classifies the items by what exists at their destination.
+
+        Raises ``Conflict`` for what must not be replaced.
+        """
         files = self._files
         sizes = Counter(posixpath.dirname(path) for path in self._items)
         # The folders that exist, each with its entries where it was listed.
@@ -326,7 +331,7 @@ class _Upload:
             except ApiError as error:
                 text = error.original.lower()
                 if retries and ("file exists" in text or "no such file" in text):
-                    continue  # a copy through another container of the same volume came between removing and linking
+                    continue  # a concurrent copy to the same volume ran between removing and linking
                 if len(paths) == 1 and ("unlinkat " in text or "remove " in text):
                     self._state, self._stages = before, stages  # the old file could not even be removed
                 raise
@@ -341,7 +346,7 @@ class _Upload:
         try:
             code, _, errors = await files.run("mv", "-fT" if kind == FOLDER else "-f", staged, path)
         except ApiError:
-            code, errors = 126, ""  # it has stopped meanwhile
+            code, errors = 126, ""  # the container has stopped since
         if code == 0:
             return True
         self._state = ""
@@ -370,7 +375,7 @@ class _Upload:
     # Cleaning up
 
     async def _clean_up(self) -> str:
-        """Removes the staging folders; returns a sentence about those that may be left."""
+        """Removes the staging directories, and returns a message about any that may remain."""
 
         async def remove_all() -> None:
             async with asyncio.timeout(_CLEANUP_TIMEOUT):
@@ -390,8 +395,8 @@ class _Upload:
             await files.run("rm", "-rf", stage)
         if await files.stat(stage) is None:
             return True
-        # The API has no call that removes. But the engine clears the place of an entry before it creates it, and a
-        # hard link to nothing cannot be created.
+        # The API has no delete call. But the engine removes an existing entry before it creates a new one, and a hard
+        # link to a missing file cannot be created.
         folder, name = posixpath.split(stage)
         header = tarfile.TarInfo(name)
         header.type, header.linkname = tarfile.LNKTYPE, f"{name}.none"
@@ -408,7 +413,7 @@ class _Damaged(BackendError):
 
 @dataclass(frozen=True, slots=True)
 class _InPlace:
-    """A file that is mounted by itself: it cannot be replaced, only written to, and only by a program."""
+    """A file that is itself a mount point. It cannot be replaced, only written to by a program in the container."""
 
     files: ContainerFiles
     path: str
@@ -451,7 +456,7 @@ class _InPlace:
                         if isinstance(error, asyncio.CancelledError):
                             raise asyncio.CancelledError(outcome) from error
                         raise _Damaged(f"{error} {outcome}") from error
-                if not intact:  # writing back would destroy what the other one wrote
+                if not intact:  # restoring would destroy the other writer's data
                     raise _Damaged(f"Something else has written the file at the same time. {outcome}")
                 keep = False
             finally:
@@ -480,7 +485,7 @@ def _digest(source: IO[bytes]) -> bytes:
 
 
 async def run_to_completion(work: Coroutine[None, None, _T]) -> _T:
-    """Runs a short step to its end although it is cancelled once; a second cancel ends it."""
+    """Runs a short step to completion despite one cancellation. A second cancellation stops it."""
     task = asyncio.ensure_future(work)
     try:
         return await asyncio.shield(task)
@@ -489,7 +494,7 @@ async def run_to_completion(work: Coroutine[None, None, _T]) -> _T:
 
 
 def local_failure(error: OSError) -> str:
-    """Describes an error of this machine as a sentence."""
+    """Formats a local ``OSError`` as a sentence."""
     return f"{f'{error.filename}: ' if error.filename else ''}{error.strerror or error}."
 
 
@@ -500,7 +505,7 @@ def _read_only(files: ContainerFiles, folder: str) -> ApiError:
 
 
 def _explain_error(files: ContainerFiles, folder: str, error: ApiError) -> ApiError:
-    """Says which way works where a place cannot be written to."""
+    """Rewords a write error and suggests an alternative."""
     text, status = error.original.lower(), error.status
     if "read-only" in text or "read only" in text:
         explained = _read_only(files, folder)

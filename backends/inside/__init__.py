@@ -1,1 +1,1 @@
-"""What is seen from the networks of nodes and containers: a program on each node reads and tries it there."""
+"""Inspects the network namespaces of nodes and containers through a probe that runs on each node."""

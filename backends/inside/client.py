@@ -1,4 +1,4 @@
-"""One end of the conversation with a program on a machine: questions and answers, a JSON object per line."""
+"""Client for a program on a remote machine: requests and responses, one JSON object per line."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ _Response = TypeVar("_Found")
 
 
 class _Envelope(msgspec.Struct, frozen=True):
-    """What every line begins with."""
+    """Fields common to all response lines."""
 
     id: int = -1
     more: bool = False
     problem: str = ""
     hello: int | None = None
-    """The user that the program runs as."""
+    """UID that the program runs as."""
     python: str = ""
-    """Its version; empty where there is none."""
+    """Python version; empty if Python is missing."""
     sudo: bool = False
 
 
@@ -32,11 +32,11 @@ _decode_envelope = msgspec.json.Decoder(_Envelope).decode
 
 
 class RequestFailed(BackendError):
-    """The program could not do what it was asked for; the message is the reason in a few words."""
+    """The program could not carry out a request; the message is a short reason."""
 
 
 class NodeProgram:
-    """Asks a program that runs on ``name``, and ends it by ``close``."""
+    """Sends requests to a program that runs on ``name``."""
 
     def __init__(self, session: ExecSession, name: str) -> None:
         self._session, self._name = session, name
@@ -48,14 +48,16 @@ class NodeProgram:
 
     @property
     def ended(self) -> bool:
-        """True once it answers no more."""
+        """True once the program has exited or disconnected."""
         return self._reader.done()
 
     async def request(
         self, kind: type[_Response], do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> _Response:
-        """Returns the answer to one question about the network ``at``. Each of its tests may take ``limit`` seconds.
-        Raises ``Failed``, ``TimedOut`` or ``Disconnected``."""
+        """Sends one request about namespace ``at`` and returns the response.
+
+        Each of its tests may take ``limit`` seconds. Raises ``RequestFailed``, ``TimedOut`` or ``Disconnected``.
+        """
         async with contextlib.aclosing(self.parts(do, at=at, limit=limit, **values)) as parts:
             async for line in parts:
                 last = line
@@ -67,7 +69,7 @@ class NodeProgram:
     async def parts(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> AsyncGenerator[bytes, None]:
-        """Yields the lines of an answer as they come, the whole one last. Raises as ``ask``."""
+        """Yields response lines as they arrive, the final one last. Raises like ``request``."""
         if self.ended:
             raise self._disconnected_error()
         self._number += 1
@@ -94,7 +96,7 @@ class NodeProgram:
             self._waiting.pop(number, None)
 
     async def close(self) -> None:
-        """Ends the program."""
+        """Stops the program."""
         self._reader.cancel()
         with contextlib.suppress(BackendError, OSError, TimeoutError):
             async with asyncio.timeout(2.0):
@@ -112,7 +114,7 @@ class NodeProgram:
         finally:
             if not self.hello.done():
                 self.hello.set_exception(self._disconnected_error())
-                self.hello.exception()  # nobody may be waiting any more
+                self.hello.exception()  # mark it as retrieved: there may be no waiter left
             for queue in self._waiting.values():
                 queue.put_nowait(None)
 
@@ -120,7 +122,7 @@ class NodeProgram:
         try:
             head = _decode_envelope(line)
         except msgspec.DecodeError:
-            self._last_output = line or self._last_output  # a login shell that lets nobody in says why
+            self._last_output = line or self._last_output  # a login shell that denies access prints the reason
             return
         if head.hello is not None and not self.hello.done():
             self.hello.set_result(head)

@@ -1,6 +1,6 @@
-"""A short-lived container for nodes whose user is no root there, but may use docker. It has the node's own programs.
+"""Short-lived container for nodes where the user is not root but may use Docker. It runs the node's own binaries.
 
-It amounts to root: none is started before the user was asked.
+It is equivalent to root access, so none is started without the user's consent.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from backends.wire.container import HELPER
 if TYPE_CHECKING:
     from backends.api import Engine, EngineSession, ExecRequest, ExecSession, Json
 
-#: Seconds after which a helper that does not run yet is no longer being started.
+#: Seconds after which a helper that never started counts as abandoned.
 _ABANDONED_AFTER = 60.0
-#: Image with empty folders, made on the node and removed with its last container: the programs are the node's own.
+#: Image of empty directories, created on the node and removed with its last container; binaries come from the node.
 IMAGE = "dnet-tui/helper:1"
-#: Where it has the node's own files. Parts of other disks are left out, or containers there could not be removed.
+#: Mount point of the node's root. Submounts are excluded, or containers on them could not be removed.
 _NODE = "/node"
-#: Folders and settings of the node that its programs need. What is the network's own is not among them.
+#: Directories and configuration files that the node's binaries need, excluding network configuration.
 _LINKS = (
     "usr bin sbin lib lib32 lib64 libx32 etc/alternatives etc/bash.bashrc etc/group etc/ld.so.cache etc/localtime "
     "etc/nsswitch.conf etc/passwd etc/pki etc/protocols etc/services etc/ssl"
@@ -36,7 +36,7 @@ CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
 
 
 def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
-    """Returns the docker command that a helper equals, for the CLI that comes with an engine of that API version."""
+    """Returns the docker command equivalent to a helper, for the CLI that ships with the given API version."""
     # CLI 25 (API 1.44) brought the new spelling, and CLI 29 refuses the old one.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
     flat = "" if rootless else ",bind-nonrecursive" if old else ",bind-recursive=disabled"
@@ -50,7 +50,7 @@ def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
 
 
 def _image() -> bytes:
-    """A file system with nothing in it but the folders that docker needs."""
+    """Returns a tar file system with only the directories that Docker needs."""
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w") as tar:
         for name in ("proc", "sys", "dev", "etc", "tmp", "run"):
@@ -65,8 +65,10 @@ def _image() -> bytes:
 
 
 async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
-    """Starts a helper that sees all processes and networks of its node; it ends with its connection. Pulls nothing.
-    Raises ``BackendError``."""
+    """Starts a helper that sees all processes and namespaces of its node, and exits with its connection.
+
+    Pulls nothing. Raises ``BackendError``.
+    """
     host: dict[str, Json] = {
         "PidMode": "host",
         "NetworkMode": "host",
@@ -80,8 +82,8 @@ async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
 async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
     """Runs a command in a container of its own in ``network``, as in ``docker run``. Pulls nothing. Raises
     ``BackendError``."""
-    # An engine does not end a command with a terminal when its connection is lost, but a program without one, which
-    # reads to the end: the container ends with that, and the command with the container.
+    # When the connection drops, the engine does not stop a command with a TTY, but one without a TTY gets EOF. So
+    # ``cat`` exits, the container stops, and the command stops with it.
     host: dict[str, Json] = {"NetworkMode": network, "CapAdd": ["NET_ADMIN", "NET_RAW"]}
     id, holder = await _run(engine, image, ("cat",), host)
     try:
@@ -96,8 +98,10 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
 async def _run(
     engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
 ) -> tuple[str, EngineSession]:
-    """Runs a container that is removed when it ends, and ends with its connection; returns its ID, too. ``IMAGE`` is
-    made where it is missing, and gets the node's programs; others have to be there."""
+    """Runs an auto-removed container that exits with its connection, and returns its ID and session.
+
+    ``IMAGE`` is created if missing and gets the node's binaries; other images must already exist.
+    """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
         # The kernel lets a user namespace bind a directory only together with the mounts below it.
@@ -118,7 +122,7 @@ async def _run(
         "StdinOnce": True,
         "HostConfig": {"AutoRemove": True, "LogConfig": {"Type": "none"}, **host},
     }
-    # Its name tells whoever uses the docker CLI whose it is.
+    # The name identifies the owner to users of the docker CLI.
     params = {"name": f"dnet-tui-helper-{secrets.token_hex(3)}"}
     try:
         created = await engine.call("POST", "/containers/create", params=params, body=spec)
@@ -142,8 +146,10 @@ async def _run(
 
 
 async def sweep(engine: Engine) -> None:
-    """Removes the image unless a helper uses it, and helpers that never ran: their dnet-tui was killed between two
-    requests. Those that ran are removed by the engine. Never raises ``BackendError``."""
+    """Removes the image unless it is in use, and helpers that never ran. Never raises ``BackendError``.
+
+    Such helpers remain if dnet-tui is killed between create and start; the engine removes those that ran.
+    """
     params = {"all": "1", "filters": f'{{"label":["{HELPER}"],"status":["created"]}}'}
     with contextlib.suppress(BackendError):
         containers = await engine.call("GET", "/containers/json", params=params)

@@ -1,4 +1,4 @@
-"""The way into the networks of each node: as root over SSH or here, by ``sudo``, or by a helper container."""
+"""Starts the network probe on each node: as root (over SSH or locally), with ``sudo``, or in a helper container."""
 
 from __future__ import annotations
 
@@ -21,16 +21,16 @@ if TYPE_CHECKING:
     from backends.api import Cluster, ExecSession
 
 _Response = TypeVar("_Found")
-#: Seconds that a program may take to begin.
+#: Seconds that a probe may take to start.
 _START_TIMEOUT = 12.0
-#: Seconds in which a program that runs already has to say a word; later its node counts as cut off.
+#: Seconds that a running probe has to respond before its node counts as disconnected.
 _PING_TIMEOUT = 4.0
-#: Seconds that listening for packets may take.
+#: Seconds that sniffing may take.
 _SNIFF_TIMEOUT = 5.0
 
 
 class PrivilegeMethod(StrEnum):
-    """Ways into a node."""
+    """How the probe gets root on a node."""
 
     ROOT = "root"
     SUDO = "sudo"
@@ -39,52 +39,57 @@ class PrivilegeMethod(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NodeAccess:
-    """A node as it was entered, or why it was not."""
+    """How a node was accessed, or why it could not be."""
 
     node_id: str
     method: PrivilegeMethod | None = None
     problem: str = ""
-    """Reason in a few words."""
+    """Short reason."""
     hint: str = ""
     needs_helper: bool = False
-    """True if a helper container would get in."""
+    """True if a helper container would give access."""
 
     @property
     def why(self) -> str:
-        """The reason with what would allow it, as sentences."""
+        """The reason followed by the hint, as full sentences."""
         return f"{self.problem}. {self.hint}".strip()
 
 
 class NeedsHelper(PermissionRefused):
-    """Only a helper container gets into this node, and none was allowed."""
+    """The node can only be accessed through a helper container, which has not been allowed."""
 
 
 class NodeProbePool:
-    """Keeps one program per node, started when it is first asked. ``start`` runs a command on a node as its user, or
-    raises ``BackendError``; ``sudo`` tells whether ``sudo -n`` may be used there."""
+    """Manages one probe per node, started on first use.
+
+    ``start`` runs a command on a node as the login user, or raises ``BackendError``. ``sudo`` returns whether ``sudo
+    -n`` may be used there.
+    """
 
     def __init__(
         self, cluster: Cluster, start: Callable[[str, str], Awaitable[ExecSession]], sudo: Callable[[str], bool]
     ) -> None:
         self._cluster, self._start, self._sudo = cluster, start, sudo
         self.helpers: bool | None = None
-        """Whether helper containers may be started; none before the user was asked."""
+        """Whether helper containers may be started; ``None`` until the user has been prompted."""
         self._programs: dict[str, asyncio.Task[tuple[NodeProgram, PrivilegeMethod]]] = {}
 
     async def probe(self, node_id: str) -> NodeProgram:
-        """Returns the program of a node. Raises ``NeedsHelper`` or another ``BackendError``."""
+        """Returns a node's probe. Raises ``NeedsHelper`` or another ``BackendError``."""
         return (await self._get_or_connect(node_id))[0]
 
     async def request(self, node_id: str, kind: type[_Response], do: str, **values: Any) -> _Response | None:
-        """Asks the program of a node one question; nothing where it gives no answer."""
+        """Sends one request to a node's probe; returns ``None`` on failure."""
         try:
             return await (await self.probe(node_id)).request(kind, do, **values)
         except BackendError:
             return None
 
     async def sniff(self, node_id: str, started: asyncio.Event, **values: Any) -> responses.SniffResult | None:
-        """Listens for packets at a node; nothing where it does not answer in time. Sets ``begun`` once it listens, and
-        in any case when it ends."""
+        """Sniffs packets on a node; returns ``None`` on failure or timeout.
+
+        Sets ``started`` once sniffing has begun, and in any case on return.
+        """
         result = None
         try:
             async with asyncio.timeout(_SNIFF_TIMEOUT):
@@ -98,7 +103,10 @@ class NodeProbePool:
         return result
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-        """Enters nodes, and tells how; starts no helper that was not allowed. Never raises ``BackendError``."""
+        """Starts the probes and reports how each node was accessed.
+
+        Starts helpers only if they are allowed. Never raises ``BackendError``.
+        """
 
         async def check(node_id: str) -> NodeAccess:
             name = f"{self._cluster.snapshot.node_name(node_id)}: "
@@ -113,7 +121,7 @@ class NodeProbePool:
         return tuple(await asyncio.gather(*map(check, dict.fromkeys(node_ids))))
 
     async def aclose(self) -> None:
-        """Ends all programs, and the helpers with them."""
+        """Stops all probes and their helper containers."""
         tasks, self._programs = tuple(self._programs.values()), {}
         for task in tasks:
             if not task.done():
@@ -122,7 +130,7 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Enters a node, and waits for a word of it: one that was cut off leaves its program there, and silent."""
+        """Connects to a node and checks that it responds: the probe of a disconnected node still looks alive."""
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)
         if was_running:
@@ -153,18 +161,20 @@ class NodeProbePool:
         except BackendError as error:
             link = self._cluster.snapshot.links.get(node_id)
             if link is not None and link.state in (LinkState.STALE, LinkState.UNREACHABLE):
-                raise  # no helper gets there either
+                raise  # a helper cannot reach it either
             why = str(error).rstrip(".")
         engine = await self._cluster.engine_at(node_id)
         if not self.helpers:
             raise NeedsHelper(f"{name}: {why}.", hint="A helper container would see it, which amounts to root there.")
         program = await self._start_probe(await helper.start(engine, ("sh", "-c", LINE)), name, sudo=False)
-        assert program is not None  # it is root there
+        assert program is not None  # the helper runs as root
         return program, PrivilegeMethod.HELPER
 
     async def _start_probe(self, session: ExecSession, name: str, *, sudo: bool) -> NodeProgram | None:
-        """Starts the program in a shell; returns none where its user has no rights. Raises ``Unsupported`` where there
-        is no Python."""
+        """Starts the probe in a shell; returns ``None`` if the user lacks privileges.
+
+        Raises ``Unsupported`` if Python is missing.
+        """
         program = NodeProgram(session, name)
         try:
             async with asyncio.timeout(_START_TIMEOUT):

@@ -1,4 +1,4 @@
-"""The program for the nodes as text: the modules of ``on_node``, started by any shell."""
+"""The network probe as text: the modules of ``on_node``, packed so that any shell can start them."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ import json
 import zlib
 from importlib.resources import files
 
-#: What the node's list of processes shows.
+#: Name shown in the node's process list.
 TITLE = "dnet-tui looks into networks"
 _PACKAGE = "backends.inside.on_node"
-#: Modules in the order in which they need each other.
+#: Modules in dependency order.
 _MODULES = ("places", "netlink", "sending", "reading", "hearing", "capturing", "main")
 
-#: Makes the modules there as if they were installed.
+#: Loader that registers the modules on the node as if they were installed.
 _LOAD = """
 import sys, types
 def load(modules):
@@ -29,10 +29,10 @@ def load(modules):
     made.main()
 """
 
-#: Where Python may be; the last is our own, on this machine. Its own library is needed, too.
+#: Candidate interpreters; the last is our own, for the local machine. The standard library is required too.
 _PYTHONS = 'python3 /usr/bin/python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"'
 
-#: First line of the input for the shell: root runs the program at once, another user by ``sudo`` where that is allowed.
+#: First input line for the shell: root runs the probe directly, other users through ``sudo`` if allowed.
 _CHOOSE = (
     'sudo=; [ "$(id -u)" = 0 ] || { sudo=SUDO; [ -z "$sudo" ] || $sudo true 2>/dev/null || sudo=; '
     """[ "$sudo" ] || { echo '{"hello":'$(id -u)'}'; exit; }; }; """
@@ -42,24 +42,26 @@ _CHOOSE = (
 )
 
 
-#: What a shell runs: the rest comes as input.
+#: Command that the shell runs; everything else arrives on standard input.
 LINE = 'read -r line; eval "$line"'
 
 
 def command() -> str:
-    """Returns the line for the login shell there, whatever shell that is. It leaves the current directory first, where
-    relative entries of ``PATH`` and the like would find other users' files."""
+    """Returns the command line for the node's login shell, whichever shell that is.
+
+    It first leaves the current directory, where relative ``PATH`` entries could pick up other users' files.
+    """
     return f"cd /; exec sh -c '{LINE}' '{TITLE}'"
 
 
 def choose(*, sudo: bool) -> bytes:
-    """Returns what the shell reads first."""
+    """Returns the line that the shell reads first."""
     return _CHOOSE.replace("SUDO", "'sudo -n'" if sudo else "").encode() + b"\n"
 
 
 @functools.cache
 def source() -> bytes:
-    """Returns what Python reads then, as one line; questions follow."""
+    """Returns the single line that Python reads next; requests follow it."""
     folder = files(_PACKAGE)
     modules = [(name, folder.joinpath(f"{name}.py").read_text(encoding="utf-8")) for name in _MODULES]
     text = f"{_LOAD}load({json.dumps(modules)})"

@@ -1,4 +1,4 @@
-"""What the program on a node answers."""
+"""Responses of the network probe."""
 
 from __future__ import annotations
 
@@ -6,30 +6,30 @@ from msgspec import field
 
 from backends.model import Value
 
-#: Connections of a load balancer that are told of at most.
+#: Maximum number of load balancer connections reported.
 MAX_CONNECTIONS = 3000
 
 
 class NetInterface(Value, frozen=True, kw_only=True):
-    """Interface of a network."""
+    """Interface in a network namespace."""
 
     name: str
     index: int = 0
     mtu: int = 0
     kind: str = ""
-    """``veth``, ``bridge``, ``vxlan``, ``macvlan``…; empty for a real card."""
+    """``veth``, ``bridge``, ``vxlan``, ``macvlan``…; empty for a physical interface."""
     up: bool = True
-    """True if it is switched on."""
+    """True if it is administratively up."""
     plugged: bool = True
-    """True if its other end is, too."""
+    """True if it has carrier, that is, its peer is up too."""
     master: int = 0
-    """Index of the bridge that it is plugged into; 0 for none."""
+    """Index of the bridge it is attached to; 0 for none."""
     peer: int = 0
-    """Index of its other end, in another network."""
+    """Index of its peer in another namespace."""
     port: int = 0
     """UDP port of VXLAN."""
     driver: str = ""
-    """Kernel module of a real card."""
+    """Kernel driver of a physical interface."""
     addresses: tuple[str, ...] = ()
     """With their prefix, as ``10.0.1.5/24``."""
 
@@ -44,12 +44,12 @@ class KernelRoute(Value, frozen=True, kw_only=True):
 
 
 class Socket(Value, frozen=True, kw_only=True):
-    """Equal sockets of a network."""
+    """Group of identical sockets in a namespace."""
 
     protocol: str
     local: str
     port: int = 0
-    """Port of a listener; 0 for connections, whose own ports differ."""
+    """Port of a listener; 0 for connections, whose local ports differ."""
     remote: str = ""
     remote_port: int = 0
     state: str = ""
@@ -61,26 +61,26 @@ class Socket(Value, frozen=True, kw_only=True):
 
 
 class ContainerNetState(Value, frozen=True, kw_only=True):
-    """What a container is set to, and what its programs do."""
+    """Network configuration and sockets of a container."""
 
     interfaces: tuple[NetInterface, ...] = ()
     servers: tuple[str, ...] = ()
-    """Name servers; docker's own is 127.0.0.11."""
+    """DNS servers; Docker's embedded one is 127.0.0.11."""
     domains: tuple[str, ...] = ()
     warning: str = ""
-    """Which of its files were cut or not read."""
+    """Which of its files were truncated or not read."""
     environment: dict[str, str] = field(default_factory=dict)
-    """Proxies, and values with a word that was asked for."""
+    """Proxy variables, and values that contain a requested term."""
     sockets: tuple[Socket, ...] = ()
     stopped: bool = False
-    """True if none of its processes may run."""
+    """True if all its processes are stopped or frozen."""
     seconds: float = 0.0
-    """Its age."""
+    """Age of the container."""
     errors: dict[str, int] = field(default_factory=dict)
     outside: bool = True
-    """True if it has a route out of its networks."""
+    """True if it has a default route."""
     neighbours: dict[str, str] = field(default_factory=dict)
-    """Hardware address by address; empty where it was asked for in vain."""
+    """MAC address by IP; empty if ARP failed."""
 
 
 class InitProcess(Value, frozen=True, kw_only=True):
@@ -90,7 +90,7 @@ class InitProcess(Value, frozen=True, kw_only=True):
 
 
 class NodeNetState(Value, frozen=True, kw_only=True):
-    """A node's own network."""
+    """State of a node's host network namespace."""
 
     interfaces: tuple[NetInterface, ...] = ()
     routes: tuple[KernelRoute, ...] = ()
@@ -98,144 +98,148 @@ class NodeNetState(Value, frozen=True, kw_only=True):
     missing: tuple[str, ...] = ()
     """Kernel modules that are neither loaded nor available."""
     rules: tuple[str, ...] = ()
-    """``TABLE [PACKETS:BYTES] -A CHAIN …`` for each rule that decides, and ``TABLE :CHAIN POLICY …``."""
+    """``TABLE [PACKETS:BYTES] -A CHAIN …`` for each relevant rule, and ``TABLE :CHAIN POLICY …``."""
     sockets: tuple[Socket, ...] = ()
     """Listeners."""
     secrets: dict[str, int] = field(default_factory=dict)
-    """Counters of encryption that are not 0, as ``XfrmInNoStates``."""
+    """Non-zero IPsec counters, such as ``XfrmInNoStates``."""
     held: tuple[tuple[str, str, int], ...] = ()
-    """Name, address and the other end's index for each interface in the networks that docker keeps there: those of
-    containers are named by the head of an ID."""
+    """Namespace name, address and peer index of each interface in Docker's namespaces.
+
+    Container namespaces are named by an ID prefix.
+    """
 
 
 class Overlay(Value, frozen=True, kw_only=True):
-    """One overlay as a node has it."""
+    """State of an overlay on one node."""
 
     interfaces: tuple[NetInterface, ...] = ()
     forwarding: dict[str, str] = field(default_factory=dict)
-    """Node's address by hardware address."""
+    """Node address by MAC address."""
     neighbours: dict[str, str] = field(default_factory=dict)
-    """Hardware address by address."""
+    """MAC address by IP."""
 
 
 class Balancer(Value, frozen=True, kw_only=True):
-    """Load balancer of a network on one node, which virtual addresses lead to."""
+    """IPVS load balancer of a network on one node."""
 
     interfaces: tuple[NetInterface, ...] = ()
     forwards: bool = True
     balances: bool = True
-    """False where its kernel cannot."""
+    """False if the kernel has no IPVS."""
     targets: dict[str, tuple[str, ...]] = field(default_factory=dict)
-    """Addresses of tasks by virtual address, or by ``PORT/PROTOCOL`` for published ports."""
+    """Task addresses by virtual IP, or by ``PORT/PROTOCOL`` for published ports."""
     marked: tuple[str, ...] = ()
-    """Virtual addresses and ports that its packet filter knows."""
+    """Virtual IPs and ports that have a firewall mark."""
     connections: tuple[tuple[str, str], ...] = ()
-    """Client and virtual address of each open connection, up to ``MOST_CONNECTIONS``."""
+    """Client address and virtual IP of each open connection, up to ``MAX_CONNECTIONS``."""
 
 
 class ConnectResult(Value, frozen=True, kw_only=True):
-    """Result of a connection."""
+    """Result of a connection attempt."""
 
     host: str
     port: int
     result: str
-    """``open``, ``refused``, ``silent``, or the kernel's own words."""
+    """``open``, ``refused``, ``silent`` (timed out), or a kernel error."""
     ms: float = 0.0
 
 
 class ConnectResults(Value, frozen=True, kw_only=True):
-    """Answer to several connections."""
+    """Response to a ``connect`` request."""
 
     connected: tuple[ConnectResult, ...] = ()
 
 
 class PingResult(Value, frozen=True, kw_only=True):
-    """Result of packets that must not be split."""
+    """Result of pings sent with the don't-fragment bit."""
 
     host: str
     size: int
     result: str
-    """``ok``, ``silent``, ``too big``, ``unreachable``, or the kernel's own words."""
+    """``ok``, ``silent`` (timed out), ``too big``, ``unreachable``, or a kernel error."""
     ms: float = 0.0
     mtu: int = 0
-    """What would pass, where somebody on the way said so."""
+    """Path MTU, if an ICMP error reported one."""
     by: str = ""
-    """Who said it."""
+    """Sender of the ICMP error."""
     sent: int = 0
     lost: int = 0
-    """How many of those sent, where they were counted."""
+    """Number of lost pings, if a count was requested."""
 
 
 class PingResults(Value, frozen=True, kw_only=True):
-    """Answer to several packets."""
+    """Response to a ``ping`` request."""
 
     pinged: tuple[PingResult, ...] = ()
 
 
 class LookupResult(Value, frozen=True, kw_only=True):
-    """Result of looking a name up."""
+    """Result of a name lookup."""
 
     name: str
     result: str
-    """``ok``, ``no such name``, ``silent``, ``refused``, ``no server``, or what the server said."""
+    """``ok``, ``no such name``, ``silent`` (timed out), ``refused``, ``no server``, or the server's error."""
     addresses: tuple[str, ...] = ()
     by: str = ""
-    """``hosts`` for the container's own file, else the name server."""
+    """``hosts`` for the container's hosts file, else the DNS server."""
     full: str = ""
     """The name with the search domain that was needed."""
     ms: float = 0.0
     warning: str = ""
-    """Which of the resolver's files were cut or not read; a failed lookup proves nothing then."""
+    """Which resolver files were truncated or not read; if any, a failed lookup is inconclusive."""
 
 
 class LookupResults(Value, frozen=True, kw_only=True):
-    """Answer to several names."""
+    """Response to a ``resolve`` request."""
 
     named: tuple[LookupResult, ...] = ()
 
 
 class RouteResults(Value, frozen=True, kw_only=True):
-    """Answer to several addresses."""
+    """Routes to the requested addresses."""
 
     ways: tuple[KernelRoute, ...] = ()
 
 
 class Rules(Value, frozen=True, kw_only=True):
-    """Rules of the packet filter in one network, as in ``Node``."""
+    """Firewall rules of one namespace, in the format of ``NodeNetState.rules``."""
 
     rules: tuple[str, ...] = ()
 
 
 class ConnectAttempts(Value, frozen=True, kw_only=True):
-    """Whom programs of a network call by TCP."""
+    """Outgoing TCP connection attempts in a namespace."""
 
     dialled: tuple[tuple[str, int, int, int, int], ...] = ()
-    """Address, port, and how often it was called, accepted and refused."""
+    """Address, port, and the number of attempted, accepted and refused connections."""
 
 
 class SniffResult(Value, frozen=True, kw_only=True):
-    """Packets of overlays at a node."""
+    """Overlay packets seen on a node."""
 
     heard: tuple[tuple[str, str, str, str, int], ...] = ()
-    """Way (``sent``, ``arrived`` at the card, ``passed`` the packet filter), sender, receiver, what is inside, count.
-    Inside is ``icmp FROM TO``, ``tcp FROM TO``, ``udp FROM TO``, ``arp``, or ``encrypted``; of marked packets their
-    text."""
+    """Stage, sender, receiver, content and count.
+
+    The stage is ``sent``, ``arrived`` (at the interface) or ``passed`` (the firewall). The content is ``icmp FROM TO``,
+    ``tcp FROM TO``, ``udp FROM TO``, ``arp``, ``encrypted``, or the text of a marked packet.
+    """
 
 
 class CaptureChunk(Value, frozen=True, kw_only=True):
     """Part of a capture."""
 
     now: float = 0.0
-    """The node's clock: all packets that came before were told of."""
+    """The node's clock; all earlier packets have been reported."""
     packets: str = ""
-    """Records as ``on_node.capturing`` makes them, compressed."""
+    """Compressed records in the format of ``on_node.capturing``."""
     missed: dict[int, int] = field(default_factory=dict)
-    """Packets that were lost for want of room, by the number of the container."""
+    """Packets dropped because the buffer was full, by container index."""
     problems: dict[str, str] = field(default_factory=dict)
-    """Why nothing is caught at a container, in the first part."""
+    """Why a container cannot be captured; sent in the first chunk."""
 
 
 class MarkResults(Value, frozen=True, kw_only=True):
-    """Answer to marked packets: what went wrong with each, empty where it was sent."""
+    """Error for each marked packet; empty if it was sent."""
 
     problems: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""Commands in the network of a container, which needs no programs: the node has them, or an image."""
+"""Runs commands in a container's network namespace, using the node's binaries or those of an image."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from backends.model import Key, Kind, Snapshot
 if TYPE_CHECKING:
     from backends.api import Cluster, ExecRequest, ExecSession
 
-#: What root runs on the node, in a mount namespace of its own: names mean there what they mean in the container, by
-#: copies of its two files. All other files are the node's. The container controls these two: only regular files are
-#: copied, within limits of size and time, and no links, which would be resolved against the node's root.
+#: Script that root runs on the node in a private mount namespace. Copies of the container's resolv.conf and hosts make
+#: names resolve as they do in the container; all other files are the node's. The container controls these two, so only
+#: regular files are copied, within size and time limits, and no symlinks, which would resolve against the node's root.
 _LINE = (
     "etc=/proc/$0/root/etc; mount -t tmpfs none /tmp && ( cd /; for file in resolv.conf hosts; do from=$etc/$file; "
     'if [ -L "$etc" ] || [ -L "$from" ] || [ ! -f "$from" ]; then '
@@ -31,7 +31,7 @@ _LINE = (
 
 
 async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
-    """Tells whether an image is on a node. Raises ``BackendError``."""
+    """Returns whether an image is present on a node. Raises ``BackendError``."""
     try:
         await (await cluster.engine_at(node_id)).call("GET", f"/images/{segment(image)}/json")
     except NotFound:
@@ -40,8 +40,11 @@ async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
 
 
 async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession:
-    """Runs ``request`` in the network of a container, a task's or a node: with the node's programs as root there, else
-    in a container that ends with its connection. Raises ``NeedsHelper`` or another ``BackendError``."""
+    """Runs ``request`` in the network namespace of a container, task or node.
+
+    Uses the node's binaries as root if possible, else a container that exits with its connection. Raises
+    ``NeedsHelper`` or another ``BackendError``.
+    """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:
         program = await cluster.inside.probe(node_id)
@@ -49,7 +52,7 @@ async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession
         if cluster.nodes is not None and access.method is not PrivilegeMethod.HELPER:
             first = await program.request(responses.InitProcess, "process", at=container)
             sudo = "sudo -n " if access.method is PrivilegeMethod.SUDO else ""
-            # Without a terminal, what a local command says on stderr would be lost.
+            # Without a terminal, a local command's stderr would be lost.
             script = shlex.join(
                 ["sh", "-c", ("" if request.tty else "exec 2>&1; ") + _LINE, str(first.pid), *request.command]
             )
@@ -65,8 +68,10 @@ async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession
 
 
 def locate(snapshot: Snapshot, key: Key) -> tuple[str, str]:
-    """Returns the node of a container, task or node, and the container; that is empty for a node. Raises
-    ``NotFound``."""
+    """Returns the node ID and container ID of a container, task or node; the latter is empty for a node.
+
+    Raises ``NotFound``.
+    """
     if key.kind is Kind.NODE:
         return key.id, ""
     if key.kind is Kind.TASK and key.id in snapshot.tasks:

@@ -1,7 +1,7 @@
-"""Agent that runs on a machine while ports are tested: listens, connects, sends. Its source is sent as it is.
+"""Agent that listens, connects and sends on a machine during port tests. Its source is sent verbatim.
 
-Only the standard library, as of Python 3.6. Each line of its input is a request in JSON, each line of its output an
-answer with the same ``id``. It ends with its input, or after a while without any.
+Uses only the standard library of Python 3.6. Each input line is a JSON request, each output line a response with the
+same ``id``. It exits at end of input or when idle.
 """
 
 import json
@@ -13,13 +13,13 @@ import threading
 import time
 from typing import Any, Dict, List, Set, Tuple
 
-#: Seconds without a request after which the agent ends.
+#: Seconds without a request before the agent exits.
 IDLE = 120.0
 _lock = threading.Lock()
 
 
 class Agent:
-    """Server of the requests; keeps received datagrams until they are requested."""
+    """Handles requests, and stores received datagrams until they are requested."""
 
     def __init__(self) -> None:
         self.datagrams: Set[Tuple[int, str]] = set()
@@ -63,8 +63,11 @@ class Agent:
             client.close()
 
     def _udp(self, ports: List[int]) -> Dict[str, str]:
-        """Listens for datagrams. A raw socket receives what has passed the packet filter, even if the engine has the
-        port; without one the port itself must be free."""
+        """Listens for datagrams.
+
+        A raw socket receives whatever passed the firewall, even if the engine has bound the port; without one, the port
+        must be free.
+        """
         raw = False
         for family in (socket.AF_INET, socket.AF_INET6):
             try:
@@ -160,7 +163,7 @@ class Agent:
         """Frees all ports: the engine needs them as soon as it joins."""
         for sock in self.listening:
             try:
-                sock.shutdown(socket.SHUT_RDWR)  # else a thread waiting in accept keeps it
+                sock.shutdown(socket.SHUT_RDWR)  # otherwise a thread blocked in accept keeps the port
             except OSError:
                 pass
             sock.close()
@@ -168,7 +171,7 @@ class Agent:
         return {}
 
     def handle(self, line: str) -> None:
-        """Handles one request; writes its answer when it is there."""
+        """Handles one request and writes its response."""
         request = json.loads(line)
         handler = {
             "listen": self.listen,
@@ -209,7 +212,7 @@ def _run_parallel(function: Any, pairs: Any) -> None:
 
 
 def main() -> None:
-    """Answers until the input ends."""
+    """Handles requests until end of input."""
     agent, rest, last = Agent(), b"", time.time()
     while time.time() - last < IDLE:
         ready, _, _ = select.select([0], [], [], 5)

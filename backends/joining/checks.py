@@ -1,4 +1,4 @@
-"""Checks of a machine that is to join, judged by its answers. Pure."""
+"""Evaluates the preflight results of a machine that is to join. Pure functions."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from backends.model import EngineInfo, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 
-#: Seconds of clock skew that are worth a warning, and from which a new certificate may not be valid yet: swarmkit dates
-#: certificates back by an hour.
+#: Clock skew in seconds that causes a warning, and at which a new certificate may not be valid yet: swarmkit backdates
+#: certificates by an hour.
 WARN_SKEW, MAX_SKEW = 1.0, 3300.0
 
 
@@ -23,13 +23,13 @@ class CheckState(StrEnum):
 
     OK = "ok"
     WARN = "warn"
-    """Joins, with something worth knowing."""
+    """Can join, with a warning."""
     FAIL = "fail"
     """Joins on confirmation only, since it would not work properly."""
     STOP = "stop"
     """Cannot join as it is."""
     UNKNOWN = "unknown"
-    """Not tested, for a reason."""
+    """Not tested; the message says why."""
     WAIT = "wait"
     """Still being tested."""
     NONE = "none"
@@ -46,14 +46,14 @@ class Check:
     short: str = ""
     """Text for a cell of a table."""
     message: str = ""
-    """Full text, if there is anything to say."""
+    """Full text, if any."""
     fix: str = ""
     """Command to run on the machine that fixes the problem; empty where there is none."""
 
 
 @dataclass(frozen=True, slots=True)
 class PreflightResults:
-    """Answers of a machine so far; ``None`` where it was not asked yet."""
+    """Preflight results so far; ``None`` for steps that have not run yet."""
 
     login: str = ""
     problem: BackendError | None = None
@@ -69,8 +69,7 @@ class PreflightResults:
 
 
 def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
-    """Returns (port, protocol) of all ports to test, in the order in which they are shown: first the managers' port, at
-    which machines join."""
+    """Returns (port, protocol) of all ports to test, in display order: the manager port first."""
     data_port = snapshot.swarm.data_path_port if snapshot.swarm is not None else 4789
     managers = manager_port(snapshot.nodes.get(snapshot.node_id))
     return ((managers, "tcp"), (GOSSIP_PORT, "tcp"), (GOSSIP_PORT, "udp"), (data_port, "udp"))
@@ -79,8 +78,10 @@ def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
 def evaluate(
     preflight: PreflightResults, role: str, snapshot: Snapshot, *, other_managers: int = 0
 ) -> tuple[Check, ...]:
-    """Judges all checks of a machine that is to be a ``worker`` or a ``manager``. ``managers_beside`` counts the other
-    machines that are to join as managers."""
+    """Evaluates all checks for a machine that is to be a ``worker`` or a ``manager``.
+
+    ``other_managers`` counts the other machines that are to join as managers.
+    """
     checks = [_ssh(preflight)]
     blocked = CheckState.NONE if preflight.problem is not None else CheckState.WAIT
     info = preflight.engine
@@ -249,7 +250,7 @@ def _modules(facts: Facts) -> Check:
 def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
     id = f"{port}/{protocol}"
     managers = protocol == "tcp" and port != GOSSIP_PORT
-    # Managers may have different ports, but a machine that joins takes the usual one.
+    # Managers may use different ports, but a joining machine uses the default one.
     probes = [
         p for p in ports.probes if p.protocol == protocol and (p.port != GOSSIP_PORT if managers else p.port == port)
     ]

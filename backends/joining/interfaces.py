@@ -1,4 +1,4 @@
-"""Choice of the address at which the other nodes of a swarm should reach a machine. Pure."""
+"""Chooses the address that a machine should advertise to the swarm. Pure functions."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from ipaddress import ip_interface
 
 from backends.routes import NodeRoutes
 
-#: Prefixes of interfaces that lead to containers of this machine only.
+#: Prefixes of interfaces that only reach local containers.
 _LOCAL_ONLY = ("docker", "br-", "veth", "virbr", "cni", "flannel", "cali", "podman", "lxc", "lxd")
-#: Prefixes of tunnels: their packets are small.
+#: Prefixes of tunnel interfaces, which have a small MTU.
 _TUNNELS = ("tun", "tap", "wg", "tailscale", "ppp", "zt", "nebula", "ipsec")
-#: MTU below which overlay packets have to be made smaller by hand.
+#: MTU below which the overlay MTU has to be lowered manually.
 _USUAL_MTU = 1500
 
 
@@ -29,7 +29,7 @@ class Address:
 
     @property
     def local_only(self) -> bool:
-        """True if it leads to containers of this machine only."""
+        """True if it only reaches local containers."""
         return self.interface.startswith(_LOCAL_ONLY)
 
     @property
@@ -44,7 +44,7 @@ class Address:
 
     @property
     def note(self) -> str:
-        """Reason for or against it, in a few words."""
+        """Short reason for or against using it."""
         if self.local_only:
             return "containers of this machine only"
         if not self.up:

@@ -1,4 +1,4 @@
-"""Join of one machine, watched until the managers report it ready."""
+"""Joins one machine, and watches it until the managers report it ready."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ from backends.state.feed.clock import Clock, SystemClock
 
 #: Steps of a join, in this order.
 STEPS = ("connect", "token", "join", "certificate", "ready", "networks")
-#: Limits in seconds: for a joined node to become ready, and for its networks to appear.
+#: Timeouts in seconds: for a joined node to become ready, and for its networks to appear.
 _READY_TIMEOUT, _NETWORKS_TIMEOUT = 60.0, 8.0
-#: Seconds between two checks of an attempt that the engine continues.
+#: Seconds between polls while the engine is still trying to join.
 POLL_INTERVAL = 5.0
 
 
@@ -37,7 +37,7 @@ class JoinPhase(StrEnum):
     PENDING = "pending"
     """No result yet: the engine there keeps trying for up to a minute."""
     GAVE_UP = "gave up"
-    """The engine there has stopped trying, but keeps the attempt: it cannot join until that is ended."""
+    """The engine has stopped trying; the machine cannot join until the attempt is aborted."""
     REFUSED = "refused"
     ENDED = "ended"
     """The attempt was cancelled."""
@@ -56,9 +56,9 @@ class JoinProgress:
     message: str = ""
     hint: str = ""
     engine_error: str = ""
-    """The engine's own words."""
+    """The engine's original error message."""
     node_state: str = ""
-    """State of its membership, as its engine reports it: ``pending``, ``active``."""
+    """Swarm state that its engine reports: ``pending``, ``active``."""
     polled_at: float = 0.0
     """Time of that report."""
     node_id: str = ""
@@ -75,7 +75,7 @@ class JoinProgress:
 
 @dataclass(slots=True)
 class JoinOperation:
-    """Join of one machine; ``told`` is called after each step."""
+    """Join of one machine; ``on_progress`` is called after each step."""
 
     target: JoinTarget
     cluster: Cluster
@@ -92,8 +92,10 @@ class JoinOperation:
         self.on_progress(self.progress)
 
     async def run(self, role: str) -> JoinProgress:
-        """Joins as ``worker`` or ``manager``. The progress holds any failure; raises ``ReadOnly`` and ``OSError`` (the
-        journal cannot be written) before anything was sent."""
+        """Joins as ``worker`` or ``manager``; failures are returned in the progress.
+
+        Raises ``ReadOnly``, or ``OSError`` if the journal cannot be written, before anything is sent.
+        """
         self.progress = JoinProgress(role, started_at=self.clock.time())
         self._update(done="connect")
         remote = join_address(self.cluster.snapshot)
@@ -151,7 +153,7 @@ class JoinOperation:
         )
 
     async def poll(self) -> bool:
-        """Asks its engine for the membership; returns whether it is a node."""
+        """Polls the engine's swarm state; returns whether it is a node."""
         try:
             member = (await self.target.engine.info()).swarm
         except BackendError as error:
@@ -213,7 +215,7 @@ class JoinOperation:
             await self.clock.sleep(0.3)
 
     async def abort(self) -> Outcome:
-        """Cancels an attempt that the engine continues: it is a plain engine again."""
+        """Aborts a join that the engine is still attempting, which makes it standalone again."""
         leave = SwarmLeave(options=OptionSet((("force", ("true",)),)))
         outcome = await self.sender.send(leave, self.target.engine, self.target.login)
         if outcome.state is OutcomeState.DONE:

@@ -1,5 +1,4 @@
-"""List of the machines that are to join: checked when they are added, joined concurrently, kept until the program
-ends."""
+"""Machines waiting to join: checked when added, joined concurrently, and kept until the program exits."""
 
 from __future__ import annotations
 
@@ -21,7 +20,7 @@ _NO_RESULTS = PreflightResults()
 
 @dataclass(frozen=True, slots=True)
 class JoinCandidate:
-    """Machine that is to join."""
+    """Machine that is to join the swarm."""
 
     id: int
     text: str
@@ -33,12 +32,12 @@ class JoinCandidate:
     """Start of the last check, in seconds since the epoch."""
     checking: bool = False
     join_when_ready: bool = False
-    """True if it joins as soon as it is ready: the user confirmed while it was being checked."""
+    """True if the user confirmed the join while the checks were still running."""
     progress: JoinProgress | None = None
 
     @property
     def name(self) -> str:
-        """Host name where it is known, else the typed address."""
+        """Host name if known, else the typed address."""
         engine = self.preflight.engine
         return (engine.name if engine is not None else "") or self.text
 
@@ -56,7 +55,7 @@ class JoinCandidate:
 
 
 class JoinQueue:
-    """List of one session. ``told`` is called after each change; all methods belong to one event loop."""
+    """Join candidates of one session. ``on_change`` is called after each change; use from one event loop only."""
 
     def __init__(
         self, cluster: Cluster, connector: HostConnector, sender: RemoteChangeSender, *, clock: Clock | None = None
@@ -72,7 +71,7 @@ class JoinQueue:
 
     @property
     def rows(self) -> tuple[JoinCandidate, ...]:
-        """All machines, in the order in which they were added, with checks judged by the present state of the swarm."""
+        """All machines in the order they were added, with checks evaluated against the current swarm state."""
         managers = sum(row.role == "manager" and row.status != "joined" for row in self._rows.values())
         return tuple(self._with_checks(row, managers) for row in self._rows.values())
 
@@ -90,12 +89,14 @@ class JoinQueue:
 
     @property
     def checking(self) -> tuple[str, ...]:
-        """Logins of the machines that are being checked, as far as they are known."""
+        """Logins of the machines that are being checked, as far as known."""
         return tuple(self._targets[row.id].login for row in self._rows.values() if row.checking)
 
     def add(self, text: str, role: str = "worker") -> int:
-        """Adds a machine and starts to check it; one that is listed already is checked again. Returns its ID. Raises
-        ``Unreachable`` where ``text`` is no address."""
+        """Adds a machine, starts checking it and returns its ID; one that is already listed is checked again.
+
+        Raises ``Unreachable`` if ``text`` is not an address.
+        """
         text = text.strip()
         for row in self._rows.values():
             if row.text == text:
@@ -115,7 +116,7 @@ class JoinQueue:
             self._put(replace(row, role=role))
 
     async def remove(self, id: int) -> None:
-        """Removes a machine from the list; a join that was sent goes on there."""
+        """Removes a machine from the list; a join that was already sent continues there."""
         task = self._tasks.pop(id, None)
         if task is not None:
             task.cancel()
@@ -135,7 +136,7 @@ class JoinQueue:
         self._start_task(id, self._run_preflight(id, again))
 
     def join(self, id: int) -> None:
-        """Joins a machine, now or as soon as it is ready. Callers confirm one that is not ready with the user."""
+        """Joins a machine now or as soon as it is ready. Callers must confirm with the user if checks failed."""
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "joined", "pending", "gave up"):
             return
@@ -145,7 +146,7 @@ class JoinQueue:
         self._start_task(id, self._join(id))
 
     def abort(self, id: int) -> None:
-        """Ends an attempt that its engine continues."""
+        """Aborts a join that the machine's engine is still attempting."""
         joining = self._joins.get(id)
         if joining is not None:
             self._start_task(id, self._abort(joining))
@@ -156,7 +157,7 @@ class JoinQueue:
             task.cancel()
         await asyncio.gather(*(target.close() for target in self._targets.values()), return_exceptions=True)
 
-    # -- inside -----------------------------------------------------------------------------------------
+    # -- internals --------------------------------------------------------------------------------------
 
     def _with_checks(self, row: JoinCandidate, managers: int) -> JoinCandidate:
         if row.progress is not None:

@@ -1,4 +1,4 @@
-"""Machines on which commands can be run, this one or another one over SSH, and their own facts."""
+"""Machines that can run commands, locally or over SSH, and the facts they report."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Machine(Protocol):
 
     @property
     def name(self) -> str:
-        """Name for the user."""
+        """Display name."""
 
     @property
     def sudo(self) -> bool:
@@ -36,12 +36,12 @@ class Machine(Protocol):
         """Runs one shell command to its end. Raises ``BackendError``."""
 
     async def start(self, command: str) -> ExecSession:
-        """Starts a lasting command, without a terminal. Raises ``BackendError``."""
+        """Starts a long-running command without a terminal. Raises ``BackendError``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """Facts that a machine reports of itself; missing ones are empty."""
+    """Facts that a machine reports about itself; missing ones are empty."""
 
     root: bool = False
     python: str = ""
@@ -50,11 +50,11 @@ class Facts:
     ahead: float | None = None
     """Seconds by which its clock is ahead of this process's."""
     uncertainty: float = 0.0
-    """Maximum error of that: half of the round trip."""
+    """Maximum error of ``ahead``: half the round trip."""
     missing: tuple[str, ...] = ()
     """Kernel modules that are neither loaded nor available."""
     uplink: str = ""
-    """Its source address towards the requested one."""
+    """Its source address on the route to the requested address."""
     tcp: frozenset[int] | None = None
     """Ports with a listener; ``None`` where that could not be read."""
     udp: frozenset[int] | None = None
@@ -110,7 +110,7 @@ def read_facts(text: str) -> Facts:
 
 
 def _ports(text: str | None) -> frozenset[int] | None:
-    """Parses ports in hexadecimal, as in ``/proc/net``; every machine has some where they can be read."""
+    """Parses hexadecimal ports from ``/proc/net``; none at all means that the table was unreadable."""
     try:
         return frozenset(int(word, 16) for word in (text or "").split()) or None
     except ValueError:
@@ -118,5 +118,5 @@ def _ports(text: str | None) -> frozenset[int] | None:
 
 
 def _is_shell_safe(text: str) -> bool:
-    """Tells whether it is an address that a shell takes literally."""
+    """Returns whether it is an address that a shell takes literally."""
     return is_address(text) and "%" not in text

@@ -1,4 +1,4 @@
-"""Machines over SSH, on the connections, questions and host keys that the nodes of the swarm share."""
+"""Machines over SSH, sharing connections, prompts and host keys with the swarm's nodes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from backends.transport.ssh import SshTransport
 
 
 class SshHostConnector:
-    """Implements ``backends.joining.connector.Ways``."""
+    """Implements ``backends.joining.connector.HostConnector``."""
 
     def __init__(
         self, cluster: Cluster, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool
@@ -58,19 +58,19 @@ class SshHostConnector:
         return SshMachine(name, self._machines, target, sudo=sudo)
 
     def remember(self, hostname: str, text: str) -> None:
-        """Remembers the typed login as the way to the node, unless its mapping differs."""
+        """Uses the typed login for the future node, unless it already has an SSH mapping."""
         resolver, hop = self._machines.resolver, names.parse_hop(text)
         if hostname and mapping_of(resolver.mappings, hostname)[1] is None:
             mapping = NodeMapping(host=hop.host, user=hop.user, port=hop.port)
             resolver.mappings = {**resolver.mappings, hostname: mapping}
 
     async def aclose(self) -> None:
-        """Closes the connections to all guests."""
+        """Closes the connections to all join targets."""
         targets, self._targets = self._targets, []
         await asyncio.gather(*(target.close() for target in targets), return_exceptions=True)
 
     def known_hosts(self) -> tuple[str, ...]:
-        """Returns the hosts of ``~/.ssh/config`` that are no patterns."""
+        """Returns the hosts in ``~/.ssh/config``, excluding patterns."""
         return HostBlocks(Path(folders.home()), None).hosts()
 
 
@@ -91,7 +91,7 @@ class SshMachine:
 
 
 class SshJoinTarget:
-    """Implements ``backends.joining.connector.Guest``."""
+    """Implements ``backends.joining.connector.JoinTarget``."""
 
     def __init__(self, text: str, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool) -> None:
         self._text, self._machines = text, machines

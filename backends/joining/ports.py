@@ -1,6 +1,6 @@
 """Port tests between a machine and the nodes of a swarm, with a listener on each end.
 
-Silence proves nothing where nobody listens: an impossible test has an unknown result, with the reason.
+A timeout proves nothing without a listener, so a test that cannot run has an unknown result, with the reason.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from backends.joining.probers import Prober, prober_on
 from backends.model import Node
 
 _Result = TypeVar("_Found")
-#: Usual port of a manager, and the port of the gossip between all nodes.
+#: Default manager port, and the gossip port of all nodes.
 MANAGER_PORT, GOSSIP_PORT = 2377, 7946
-#: Seconds that datagrams may take, and number of checks for them.
+#: Seconds that datagrams may take, and seconds between polls for them.
 _DATAGRAM_TIMEOUT, _POLL_INTERVAL = 2.4, 0.3
 
 
@@ -42,7 +42,7 @@ class Probe:
     protocol: str
     """``tcp`` or ``udp``."""
     inbound: bool
-    """True from the node to the machine; else the other way."""
+    """True from the node to the machine, false for the reverse."""
     result: Reachability
     note: str = ""
     """Reason of a failure, or of an unknown result."""
@@ -57,9 +57,9 @@ class PortEnd:
     machine: Machine | None
     facts: Facts | None = None
     manager_port: int = 0
-    """Port on which it answers as a manager; 0 for a worker."""
+    """Its manager port; 0 for a worker."""
     reason: str = ""
-    """Reason for a missing machine."""
+    """Why ``machine`` is missing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,13 +71,15 @@ class PortResults:
 
 
 def manager_port(node: Node | None) -> int:
-    """Returns the port on which a manager answers the others; the usual one where it is unknown."""
+    """Returns a manager's port, or the default one if it is unknown."""
     return node.manager.port if node is not None and node.manager is not None else MANAGER_PORT
 
 
 async def check_ports(candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port: int = 4789) -> PortResults:
-    """Tests the ports of a swarm between a machine and nodes, both ways. Takes up to ten seconds. Never raises
-    ``BackendError``."""
+    """Tests the swarm ports between a machine and nodes, in both directions.
+
+    Takes up to ten seconds. Never raises ``BackendError``.
+    """
     ends = [candidate, *nodes]
     probers = await asyncio.gather(*(_prober(end) for end in ends))
     try:
@@ -199,7 +201,7 @@ async def _listen_udp(prober: Prober, nonce: str, udp: Sequence[int]) -> dict[in
 
 
 async def _or_default(work: Awaitable[_Result], default: _Result) -> _Result:
-    """What one end answers; ``otherwise`` where it does not."""
+    """Returns the result, or ``default`` on ``BackendError``."""
     try:
         return await work
     except BackendError:

@@ -15,7 +15,7 @@ from backends.joining.ports import PortEnd, check_ports, manager_port
 from backends.model import Node, Snapshot
 from backends.ssh.names import reachable_address
 
-#: Maximum of nodes whose ports are tested, managers first: all of a large swarm would take minutes.
+#: Maximum number of nodes whose ports are tested, managers first: a whole large swarm would take minutes.
 MAX_NODES = 12
 
 
@@ -27,8 +27,10 @@ async def run_preflight(
     *,
     again: bool = False,
 ) -> PreflightResults:
-    """Collects all answers, and reports them as they come. Never raises ``BackendError``. ``again`` is set at the
-    user's request: refused logins are then tried once more."""
+    """Collects all preflight results, and reports each as it arrives. Never raises ``BackendError``.
+
+    ``again`` is set at the user's request, and retries refused logins.
+    """
     results = PreflightResults(login=target.login)
 
     def update(**values: object) -> None:

@@ -1,4 +1,4 @@
-"""Port tests from one end: by the agent if Python exists there, else by bash, else not at all."""
+"""Runs port tests from one end: with the agent if Python is available, else with bash, else not at all."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _ListenResults = dict[str, dict[int, str]]
 
 
 class Prober:
-    """Tester on one end. This base class cannot test anything, for a reason."""
+    """Port tester on one end. This base class cannot test anything, and only gives the reason."""
 
     def __init__(self, reason: str) -> None:
         self.problem = reason
-        """Reason why it cannot connect and send; empty where it can."""
+        """Why it cannot connect or send; empty if it can."""
 
     async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
         """Returns ``ok`` by protocol (``tcp``, ``udp``) and port, or the reason why it cannot listen there."""
@@ -40,8 +40,7 @@ class Prober:
         """Returns (port, text) of the datagrams received so far."""
         return frozenset()
 
-    async def close(self) -> None:
-        """Ends the tester."""
+    async def close(self) -> None: ...
 
 
 class Bash(Prober):
@@ -93,19 +92,19 @@ async def prober_on(machine: Machine, facts: Facts | None) -> Prober:
     return Prober("neither python3 nor bash is there")
 
 
-#: Limit in seconds for one connection, and for freeing its ports.
+#: Timeouts in seconds: for one connection, and for freeing the ports.
 _CONNECT_TIMEOUT, _STOP_TIMEOUT = 3.0, 2.0
 
 
 class AgentClient(Prober):
-    """Tester with a Python agent. Started by ``start_agent``; ended by ``close``."""
+    """Tester backed by the Python agent; created by ``start_agent``."""
 
     def __init__(self, session: ExecSession, name: str) -> None:
         super().__init__("")
         self._program = NodeProgram(session, name)
 
     async def request(self, do: str, **values: object) -> dict[str, Any]:
-        """Returns the answer to one request. Raises ``TimedOut`` or ``Disconnected``."""
+        """Returns the response to one request. Raises ``TimedOut`` or ``Disconnected``."""
         return await self._program.request(dict[str, Any], do, at="", limit=_CONNECT_TIMEOUT, **values)
 
     async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
@@ -126,7 +125,7 @@ class AgentClient(Prober):
         return frozenset((int(port), str(text)) for port, text in response.get("heard", ()))
 
     async def close(self) -> None:
-        """Ends the agent; its ports are free again."""
+        """Stops the agent and frees its ports."""
         with contextlib.suppress(BackendError, TimeoutError):
             async with asyncio.timeout(_STOP_TIMEOUT):
                 await self.request("stop")

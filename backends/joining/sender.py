@@ -1,4 +1,4 @@
-"""Changes on another machine's engine, sent and recorded in the journal like all others."""
+"""Sends changes to another machine's engine, and records them in the journal like all others."""
 
 from __future__ import annotations
 
@@ -17,14 +17,17 @@ from backends.errors import BackendError
 
 
 class RemoteChangeSender:
-    """Sender of changes. ``context`` is written beside them."""
+    """Sends changes; ``context`` is recorded with them in the journal."""
 
     def __init__(self, journal: Journal | None, context: str = "", readonly: bool | str = False) -> None:
         self._journal, self._context, self.readonly = journal, context, readonly
 
     async def send(self, request: Request, engine: Engine, where: str = "", *, secret: str = "") -> Outcome:
-        """Compiles and sends a request to the engine of ``where``. ``secret`` is its standard input. The outcome holds
-        any failure; raises ``ReadOnly`` and ``OSError`` (the journal cannot be written: nothing was sent)."""
+        """Compiles a request and sends it to the engine of ``where``; ``secret`` is its standard input.
+
+        Failures are returned in the outcome. Raises ``ReadOnly``, and ``OSError`` if the journal cannot be written, in
+        which case nothing was sent.
+        """
         environment = CommandEnvironment(api_version=engine.api_version, read_input=lambda: secret.encode())
         try:
             compiled = await compile_request(request, engine, environment)

@@ -1,4 +1,4 @@
-"""Frozen domain model of a swarm: values without access to any engine."""
+"""The immutable domain model of a swarm. No engine access."""
 
 from __future__ import annotations
 

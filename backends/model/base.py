@@ -1,7 +1,7 @@
 """Base of the domain model: frozen structs, kinds and keys.
 
-Times are seconds since the epoch (UTC) as ``float``; sizes are bytes; an unknown time is ``None``. Text is as the
-engine sent it: hostile until the user interface has cleaned it.
+Times are ``float`` seconds since the epoch (UTC), or ``None`` if unknown; sizes are bytes. Text is as the engine sent
+it, and untrusted until the UI has sanitized it.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ import msgspec
 
 
 class Value(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Base of all domain values: immutable, compared by content, cheap to build by the ten thousand."""
+    """Base of all domain values: immutable, compared by content, and cheap to create in large numbers."""
 
 
 class Kind(StrEnum):
-    """Docker's own words for its objects."""
+    """Docker's object types."""
 
     NODE = "node"
     SERVICE = "service"

@@ -49,25 +49,25 @@ class ContainerMount(Value, frozen=True, kw_only=True):
 
 
 class Container(Value, frozen=True, kw_only=True):
-    """Container of one node, swarm's or not."""
+    """A container on one node, standalone or belonging to a task."""
 
     id: str
     name: str = ""
     node_id: str = ""
-    """Swarm node it is on; empty on a plain engine."""
+    """ID of its swarm node; empty on a standalone engine."""
     image: str = ""
     image_id: str = ""
     command: str = ""
     created: float | None = None
     since: float | None = None
-    """Time at which it came into ``state``: exact from events, else computed from ``status``."""
+    """When it entered ``state``: exact if known from events, otherwise derived from ``status``."""
     state: str = "created"
     """``created running paused restarting exited dead removing``."""
     health: str = ""
     """``starting``, ``healthy``, ``unhealthy``, or empty without a check."""
     exit_code: int | None = None
     status: str = ""
-    """The engine's own words (``Up 2 days (healthy)``), as of the last listing."""
+    """The engine's status text (``Up 2 days (healthy)``), as of the last listing."""
     labels: dict[str, str] = {}
     ports: tuple[PortBinding, ...] = ()
     networks: tuple[Attachment, ...] = ()
@@ -76,7 +76,7 @@ class Container(Value, frozen=True, kw_only=True):
 
     @property
     def key(self) -> Key:
-        return tuple.__new__(Key, (_KIND, self.id))  # as ``Key(...)``, in a third of its time
+        return tuple.__new__(Key, (_KIND, self.id))  # same as ``Key(...)``, three times faster
 
     @property
     def service_id(self) -> str:
@@ -112,13 +112,13 @@ class HealthProbe(Value, frozen=True, kw_only=True):
 
 
 class ContainerDetail(Value, frozen=True, kw_only=True):
-    """Details of a container that only ``GET /containers/ID/json`` has. Limits: 0 is none."""
+    """Container details that only ``GET /containers/ID/json`` provides. A limit of 0 means unlimited."""
 
     id: str
     name: str = ""
     state: str = ""
     error: str = ""
-    """Reason why it could not be started, in the engine's words."""
+    """The engine's error if it could not be started."""
     pid: int = 0
     """Process ID of its first process on the node; 0 while it does not run."""
     sandbox_id: str = ""

@@ -1,4 +1,4 @@
-"""Events: the engine's own, derived ones, and marks where some may be missing."""
+"""Events: those from the engine, derived ones, and markers for gaps."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ class EventSource(StrEnum):
     DERIVED = "derived"
     """Computed from the difference of two listings (tasks send no events)."""
     GAP = "gap"
-    """Mark: events between this and the one before may be missing."""
+    """Marker: events between this one and the previous one may be missing."""
     STREAM = "stream"
-    """Mark: the stream itself ended or came back."""
+    """Marker: the stream ended or resumed."""
 
 
 class Event(Value, frozen=True, kw_only=True):
@@ -27,7 +27,7 @@ class Event(Value, frozen=True, kw_only=True):
     time_nano: int = 0
     """The same in nanoseconds, as the engine reports it, for finding duplicates."""
     ahead: float = 0.0
-    """Seconds by which that clock is ahead of ours, if known and more than the measuring error."""
+    """Seconds by which that clock is ahead of ours, if known and above the measurement error."""
     source: EventSource = EventSource.ENGINE
     scope: str = "local"
     """``local`` or ``swarm``."""
@@ -41,9 +41,9 @@ class Event(Value, frozen=True, kw_only=True):
     """Node whose engine reported it."""
     attributes: dict[str, str] = {}
     text: str = ""
-    """Part of a sentence, for derived events, gaps and stream marks."""
+    """Description of a derived event or a marker, as a sentence fragment."""
     severity: str = ""
-    """``ok``, ``chg``, ``warn``, ``err`` or empty for an everyday event."""
+    """``ok``, ``chg``, ``warn``, ``err``, or empty for a routine event."""
 
     @property
     def at(self) -> float:

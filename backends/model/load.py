@@ -1,4 +1,4 @@
-"""CPU, memory, network and disk of containers and nodes at a moment."""
+"""CPU, memory, network and disk metrics of containers and nodes."""
 
 from __future__ import annotations
 
@@ -7,68 +7,67 @@ from types import MappingProxyType
 
 import msgspec
 
-#: Digits of a container's ID that name it in ``NodeLoad``.
+#: Length of the container ID prefix used as the key in ``NodeLoad``.
 ID_LENGTH = 12
-#: Share of a limit from which something nears it.
+#: Fraction of a limit at which usage counts as near that limit.
 NEAR_LIMIT = 0.9
 
 
-#: Share of the time that a container waits for its CPU limit from which that needs attention.
+#: Fraction of time throttled by the CPU limit at which a container needs attention.
 HEAVY_THROTTLING = 0.25
 
 
 class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """Load of a container, or the sum of several. Rates are bytes a second."""
+    """Resource usage of a container, or the sum of several. Rates are bytes per second."""
 
     cpu: float = 0.0
     """Percent of one core."""
     memory: int = 0
     """Bytes without the file cache."""
     memory_limit: int = 0
-    """0 where there is none."""
+    """0 if unlimited."""
     cpu_limit: float = 0.0
-    """Percent of one core; 0 where there is none."""
+    """Percent of one core; 0 if unlimited."""
     received: float = 0.0
-    """Below 0 where it is hidden from us."""
+    """Negative if the network counters are not accessible."""
     sent: float = 0.0
     read: float = 0.0
     written: float = 0.0
     processes: int = 0
     throttled: float = 0.0
-    """Share of the time in which it had to wait for its CPU limit."""
+    """Fraction of time throttled by its CPU limit."""
     killed: int = 0
-    """Processes that were killed for memory since it started."""
+    """Number of OOM-killed processes since it started."""
     partial: bool = False
-    """Whether parts of a sum are not known: it is more."""
+    """True if parts of a sum are unknown, so the real value is higher."""
 
     @property
     def network(self) -> float:
-        """Bytes a second both ways; below 0 where they are hidden from us."""
+        """Bytes per second received and sent; negative if not accessible."""
         return self.received + self.sent
 
     @property
     def disk(self) -> float:
-        """Bytes a second both ways."""
+        """Bytes per second read and written."""
         return self.read + self.written
 
     @property
     def is_active(self) -> bool:
-        """True if it did something: any rate here that is not 0 is worked out anew when the container rests."""
+        """True if any rate is above 0. Such rates must be recomputed when the container goes idle."""
         return self.cpu > 0 or self.throttled > 0 or self.network > 0 or self.disk > 0
 
     @property
     def cpu_pressure(self) -> bool:
-        """True if it is throttled, or nears its CPU limit."""
+        """True if it is throttled or near its CPU limit."""
         return self.throttled >= 0.1 or (self.cpu_limit > 0 and self.cpu >= NEAR_LIMIT * self.cpu_limit)
 
     @property
     def memory_pressure(self) -> bool:
-        """True if it nears its memory limit."""
+        """True if it is near its memory limit."""
         return self.memory_limit > 0 and self.memory >= NEAR_LIMIT * self.memory_limit
 
     @property
     def limits_too_low(self) -> bool:
-        """True if its limits are too low for what it does."""
         return self.memory_pressure or self.throttled >= HEAVY_THROTTLING or self.killed > 0
 
 
@@ -76,7 +75,7 @@ pack, unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(Load).d
 
 
 class PackedLoads(Mapping[str, Load]):
-    """Loads by name. As objects, those of 10,000 containers take 2 MB more."""
+    """Loads by name, stored packed. As objects, 10,000 containers would use 2 MB more."""
 
     __slots__ = ("packed",)
 
@@ -102,28 +101,27 @@ class NodeLoad(msgspec.Struct, frozen=True, kw_only=True):
     containers: Mapping[str, Load] = MappingProxyType({})
     """By the first ``ID_LENGTH`` digits of their IDs."""
     short: tuple[str, ...] = ()
-    """Containers that near their memory limit, wait much for their CPU limit, or had a process killed for memory."""
+    """Containers that are near their memory limit, heavily throttled, or had a process OOM-killed."""
     cpu: float = 0.0
-    """Percent of one core, of all that runs there."""
+    """Percent of one core, for all processes on the node."""
     cores: int = 0
     memory: int = 0
     memory_used: int = 0
     disk: int = 0
-    """Size of the file system with docker's files, or with containerd's images if that is fuller; 0 where
-    it is not known."""
+    """Size of the file system with Docker's data, or with containerd's images if that is fuller; 0 if unknown."""
     disk_free: int = 0
     at: float = 0.0
-    """Time in seconds since the epoch; 0 while there are no figures."""
+    """Sample time in seconds since the epoch; 0 until there are metrics."""
     every: float = 0.0
-    """Seconds between two readings."""
+    """Seconds between samples."""
     cost: float = 0.0
-    """What reading them takes there, in percent of one core."""
+    """CPU cost of sampling on the node, in percent of one core."""
     by: str = ""
-    """What reads them: ``python``, ``awk`` or ``docker``, which is its stats API."""
+    """The collector: ``python``, ``awk`` or ``docker`` (the stats API)."""
     hidden: bool = False
-    """Whether the network of containers is hidden from us there."""
+    """True if the containers' network counters are not accessible."""
     problem: str = ""
-    """Why there are none, as a part of a sentence."""
+    """Why there are no metrics, as a sentence fragment."""
 
     @property
     def disk_pressure(self) -> bool:

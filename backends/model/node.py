@@ -16,7 +16,7 @@ class ManagerStatus(Value, frozen=True, kw_only=True):
 
     @property
     def port(self) -> int:
-        """Port on which it answers the other nodes; 2377 where it is unknown."""
+        """Its Raft port; 2377 if unknown."""
         port = self.address.rpartition(":")[2]
         return int(port) if port.isdecimal() and port != "0" else 2377
 
@@ -62,12 +62,12 @@ class Node(Value, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        """Host name, or the head of the ID where there is none."""
+        """Host name, or the short ID if there is none."""
         return self.hostname or self.id[:12]
 
     @property
     def is_leader(self) -> bool:
-        """True for the present leader of the managers."""
+        """True for the current Raft leader."""
         return self.manager is not None and self.manager.leader
 
     @property

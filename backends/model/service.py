@@ -1,4 +1,4 @@
-"""Services and the most wanted parts of their spec."""
+"""Services and the commonly used parts of their spec."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from backends.model.base import STACK_LABEL, Key, Kind, Value
 
 
 class Mode(StrEnum):
-    """Mode of a service, in the CLI's words (``--mode``)."""
+    """Mode of a service, as in ``--mode``."""
 
     REPLICATED = "replicated"
     GLOBAL = "global"
@@ -28,7 +28,7 @@ class PublishedPort(Value, frozen=True, kw_only=True):
     published: int = 0
     protocol: str = "tcp"
     mode: str = "ingress"
-    """``ingress`` (every node answers) or ``host``."""
+    """``ingress`` (published on every node) or ``host``."""
 
 
 class VirtualIP(Value, frozen=True, kw_only=True):
@@ -53,7 +53,7 @@ class MountSpec(Value, frozen=True, kw_only=True):
     target: str = ""
     read_only: bool = False
     driver: str = ""
-    """Driver of the volume; empty for the engine's own."""
+    """Driver of the volume; empty for the default."""
     filesystem: str = ""
     """The driver's option ``type``, such as ``nfs``."""
 
@@ -186,5 +186,5 @@ class Service(Value, frozen=True, kw_only=True):
 
     @property
     def is_job(self) -> bool:
-        """True if its tasks end by themselves."""
+        """True if its tasks run to completion."""
         return self.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB)

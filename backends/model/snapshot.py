@@ -1,4 +1,4 @@
-"""Snapshot: the whole known state at one moment, as an immutable value."""
+"""Snapshot: the complete known state at one point in time, as an immutable value."""
 
 from __future__ import annotations
 
@@ -27,17 +27,17 @@ class LinkState(StrEnum):
     CONNECTING = "connecting"
     LIVE = "live"
     STALE = "stale"
-    """Answered before and does not now; the shown state is as of ``since``."""
+    """Responded earlier but no longer does; the state shown is as of ``since``."""
     DENIED = "denied"
     UNREACHABLE = "unreachable"
-    """Never answered in this session."""
+    """Has never responded in this session."""
 
 
 class Link(Value, frozen=True, kw_only=True):
     """Connection to one engine."""
 
     endpoint: str
-    """Address in words: ``unix:///var/run/docker.sock``."""
+    """Address for display: ``unix:///var/run/docker.sock``."""
     node_id: str = ""
     state: LinkState = LinkState.CONNECTING
     since: float = 0.0
@@ -57,10 +57,10 @@ def _none(_: type[_T]) -> Mapping[str, _T]:
 
 
 class Trouble(Value, frozen=True, kw_only=True):
-    """Fault between nodes or within one, as an examination found it."""
+    """A fault on a node or between nodes, found by a network check."""
 
     name: str
-    """Node, or both ends of a way."""
+    """The node, or both ends of a path."""
     message: str
     severe: bool = True
     since: float = 0.0
@@ -72,14 +72,14 @@ class Snapshot:
 
     taken: float = 0.0
     link: Link = field(default_factory=lambda: Link(endpoint=""))
-    """Connection to the engine we are started on."""
+    """Connection to the primary engine."""
     links: Mapping[str, Link] = field(default_factory=lambda: _none(Link))
     """Connections to engines of other nodes by node ID."""
     engine: EngineInfo | None = None
     engines: Mapping[str, EngineInfo] = field(default_factory=lambda: _none(EngineInfo))
     """Info of the engines of other nodes, by node ID."""
     clocks: Mapping[str, ClockOffset] = field(default_factory=lambda: _none(ClockOffset))
-    """Clock offsets of the engines that answered, by node ID (empty on a plain engine)."""
+    """Clock offsets of the engines that responded, by node ID (an empty ID on a standalone engine)."""
     swarm: Swarm | None = None
     manager_problem: str = ""
     """Reason why the swarm's own objects cannot be read or are old: a worker, no quorum, locked; else empty."""
@@ -95,20 +95,23 @@ class Snapshot:
     stacks: Mapping[str, Stack] = field(default_factory=lambda: _none(Stack))
     """Derived from labels by the fold."""
     load: Mapping[str, NodeLoad] = field(default_factory=lambda: _none(NodeLoad))
-    """Figures of nodes and their containers by node ID, as last read."""
+    """Latest metrics of nodes and their containers, by node ID."""
     killed: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
-    """When the kernel last killed a container for memory, by its service's ID, else by its own."""
+    """Time of the last OOM kill, by service ID, or by container ID for standalone containers."""
     examined: tuple[Trouble, ...] = ()
-    """What the last examination of all networks found."""
+    """Faults from the last check of all networks."""
     listed: Mapping[Kind, float] = field(default_factory=lambda: MappingProxyType({}))
-    """Time of the last whole listing of each kind; a missing kind was never requested."""
+    """Time of the last full listing of each kind; a missing kind was never requested."""
     tasks_of: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
     """Time of the last listing of a service's tasks, by service ID."""
     listed_on: Mapping[tuple[Kind, str], float] = field(default_factory=lambda: MappingProxyType({}))
-    """Time of the last whole listing of a kind on a node (by ID), for kinds that each node has of its own."""
+    """Time of the last full listing of a node-local kind, by (kind, node ID)."""
     as_of: Mapping[Key, float] = field(default_factory=lambda: MappingProxyType({}))
-    """Time of the last individual report of an object, by an event or a partial listing, if later than the last whole
-    listing. Removed objects are kept until then, so that an answer that was under way does not bring them back."""
+    """Time of an object's last individual update, from an event or a partial listing, if later than the last full
+    listing.
+
+    Removed objects stay here until the next full listing, so that a response still in flight does not resurrect them.
+    """
 
     @property
     def node_id(self) -> str:
@@ -116,7 +119,7 @@ class Snapshot:
         return self.engine.swarm.node_id if self.engine else ""
 
     def node_name(self, node_id: str) -> str:
-        """Host name of a node, the head of its ID where it is not known; without a swarm that of this machine."""
+        """Returns a node's host name, or its short ID if unknown. Without a swarm, returns this machine's name."""
         node = self.nodes.get(node_id)
         if node is not None:
             return node.name
@@ -133,7 +136,7 @@ class Snapshot:
         return bool(self.engine and self.engine.swarm.state not in ("", "inactive"))
 
 
-#: State before the first answer.
+#: State before the first response.
 EMPTY = Snapshot()
 
 
@@ -150,9 +153,9 @@ class Changes:
     events: int = 0
     """Number of events added to the event log."""
     load: bool = False
-    """True if new figures of CPU, memory, network and disk came."""
+    """True if new CPU, memory, network or disk metrics arrived."""
     traffic: bool = False
-    """True if connections came or went."""
+    """True if connections were opened or closed."""
 
     def __bool__(self) -> bool:
         return bool(self.keys or self.kinds or self.links or self.events or self.load or self.traffic)

@@ -6,7 +6,7 @@ from backends.model.base import STACK_LABEL, Key, Kind, Value
 
 
 class Volume(Value, frozen=True, kw_only=True):
-    """Volume of one node. ``size`` is -1 unless it was requested (a costly question)."""
+    """Volume of one node. ``size`` is -1 unless it was requested, which is expensive."""
 
     name: str
     node_id: str = ""
@@ -57,7 +57,7 @@ class Image(Value, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        """First tag, else first digest reference, else the head of the ID."""
+        """First tag, else first digest reference, else the short ID."""
         return (self.tags or self.digests or (self.image_id.removeprefix("sha256:")[:12],))[0]
 
     @property

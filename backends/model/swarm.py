@@ -6,7 +6,7 @@ from backends.model.base import Key, Kind, Value
 
 
 class ClockOffset(Value, frozen=True, kw_only=True):
-    """Measured offset of an engine's clock: ``ahead`` give or take ``error``, both in seconds."""
+    """Measured offset of an engine's clock: ``ahead`` ± ``error``, both in seconds."""
 
     ahead: float
     """Seconds by which the engine's clock is ahead of ours; negative if it is behind."""
@@ -17,13 +17,15 @@ class ClockOffset(Value, frozen=True, kw_only=True):
 
     @property
     def significant(self) -> float:
-        """Offset, or 0 if it may be a measuring error."""
+        """The offset, or 0 if it is within the measurement error."""
         return self.ahead if abs(self.ahead) > self.error else 0.0
 
 
 class Swarm(Value, frozen=True, kw_only=True):
-    """Cluster-wide settings (``GET /swarm``, managers only). Times in seconds. Join tokens are left out: they are
-    fetched only for a user who wants to see one."""
+    """Cluster-wide settings (``GET /swarm``, managers only). Times are in seconds.
+
+    Join tokens are omitted; they are fetched only when the user asks to see one.
+    """
 
     id: str
     version: int = 0
@@ -70,7 +72,7 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     """Host name of the machine."""
     version: str = ""
     api_version: str = ""
-    """Highest API version that the engine speaks."""
+    """Highest API version that the engine supports."""
     min_api_version: str = ""
     os: str = ""
     os_type: str = "linux"
@@ -120,7 +122,7 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     firewall: str = ""
     rootless: bool = False
     system_time: float | None = None
-    """The engine's clock at the time of its answer."""
+    """The engine's clock at the time of its response."""
     utc_offset: float = 0.0
     """Seconds by which the engine's time zone is ahead of UTC."""
     clock: ClockOffset | None = None

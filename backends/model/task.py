@@ -51,7 +51,7 @@ class Task(Value, frozen=True, kw_only=True):
     created: float | None = None
     updated: float | None = None
     since: float | None = None
-    """Time at which it came into its state (``Status.Timestamp``)."""
+    """When it entered its state (``Status.Timestamp``)."""
 
     @property
     def key(self) -> Key:

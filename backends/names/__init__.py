@@ -1,1 +1,1 @@
-"""Names that a container may use: what its resolver answers, beside what the swarm means."""
+"""DNS names that a container can use: what its resolver returns, compared with the swarm's state."""

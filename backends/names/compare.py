@@ -1,4 +1,4 @@
-"""Compares what a container's resolver answered with what the swarm means."""
+"""Compares the answers of a container's resolver with the swarm's state."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from backends.trace.evidence import Evidence
 from backends.trace.names import check_answer
 from backends.trace.pair import Pair
 
-#: Bytes of an answer beyond which the resolver may leave addresses out.
+#: Answer size in bytes above which the resolver may omit addresses.
 _TRUNCATION_SIZE = 450
 _VIRTUAL = frozenset({FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT})
 
 
 class NameState(IntEnum):
-    """What a comparison says, the worst first."""
+    """Result of a comparison, worst first."""
 
     WRONG = 0
     WARNING = 1
@@ -32,24 +32,24 @@ class NameState(IntEnum):
     UNKNOWN = 3
     OK = 4
     IDLE = 5
-    """Nothing of it runs, and nobody here uses it."""
+    """It has no running tasks, and this container does not use it."""
 
 
 @dataclass(frozen=True, slots=True)
 class NameComparison:
-    """One service, container or host with the answers to all names for it."""
+    """A service, container or host, with the answers for all its names."""
 
     entry: NameEntry
     state: NameState
     answers: tuple[answers.Named, ...] = ()
     fault: NetworkFault | None = None
     addresses: ExpectedAddresses | None = None
-    """Network on which the answer lies."""
+    """Expected addresses on the network that the answer belongs to."""
 
 
 @dataclass(frozen=True, slots=True)
 class Comparer:
-    """Compares the answers that one container got. ``rules`` are the faults that show without any question."""
+    """Checks one container's DNS answers. ``rules`` are the passively detected faults."""
 
     view: NetworkState
     end: TraceEnd
@@ -59,7 +59,7 @@ class Comparer:
     def compare(
         self, entries: Sequence[NameEntry], named: Mapping[str, responses.LookupResult]
     ) -> tuple[NameComparison, ...]:
-        """Returns all of them, the worst first, then those that the container names."""
+        """Returns a comparison per entry: problems first, then the names that the container refers to."""
         owners: dict[str, list[NameEntry]] = {}
         for entry in entries:
             for name in entry.query_names:
@@ -84,7 +84,7 @@ class Comparer:
         return NameComparison(entry, state, results, fault, expected)
 
     def _balancer_fault(self, entry: NameEntry, addresses: ExpectedAddresses) -> NetworkFault | None:
-        """Returns what is wrong with the load balancer that the name leads to from here."""
+        """Returns the fault, if any, of the local load balancer for this name."""
         node = self.view.name(self.endpoint.node_id)
         for fault in self.rules:
             applies = fault.where.node == node and fault.where.target in ("", entry.name)
@@ -138,7 +138,7 @@ class Comparer:
         return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
-        """A name is known only while something of it runs."""
+        """Handles a service without running tasks, whose name does not resolve."""
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None
         if entry.host is None:
@@ -164,12 +164,12 @@ class Comparer:
         return NetworkFault(FaultCause.GOSSIP_BLOCKED, message, where, evidence=evidence)
 
     def _diagnose(self, entry: NameEntry, answer: responses.LookupResult) -> NetworkFault:
-        """Returns the cause as a trace names it."""
+        """Returns the fault that a trace would report."""
         assert entry.key is not None
         target = end_of(self.view.snapshot, entry.key)
         evidence = Evidence(self.view, self.end, target, lookups={(self.endpoint.name, answer.name): answer})
         near = [endpoint for endpoint in target.endpoints if endpoint.addresses.keys() & self.endpoint.addresses.keys()]
-        # A container in its node's network calls as the node does.
+        # A container on the host network connects as the node does.
         source = self.endpoint if self.endpoint.addresses else replace(self.endpoint, id="")
         pair = Pair(evidence, source, next(iter(near or target.endpoints), None), 0, self.rules)
         fault = (check_answer(pair, answer.name) if entry.networks or answer.addresses else network.check(pair))[1]

@@ -1,4 +1,4 @@
-"""Names that a container may use, by its networks and by what it is set to call; and what the swarm means by each."""
+"""Names that a container can use, from its networks and its configuration, and the addresses expected for each."""
 
 from __future__ import annotations
 
@@ -16,32 +16,32 @@ from backends.trace.ends import TraceEndpoint
 
 @dataclass(frozen=True, slots=True)
 class ExpectedAddresses:
-    """What a name stands for on one network."""
+    """Addresses that a name should resolve to on one network."""
 
     network: Network
     virtual_ip: str = ""
     tasks: Mapping[str, str] = field(default_factory=dict)
-    """Names of tasks, or of the container, by address: those that have run for a while."""
+    """Names of settled tasks, or of the container, by address."""
     changing: Mapping[str, str] = field(default_factory=dict)
-    """The same for tasks that are starting, or have just begun or ended: a name may have them or not."""
+    """The same for tasks that are starting or have just started or stopped; DNS may or may not list them."""
 
 
 @dataclass(frozen=True, slots=True)
 class NameEntry:
-    """Service or container that a container may name, or a host that it names outside of the swarm."""
+    """Service or container that a container can resolve, or an external host that it refers to."""
 
     name: str
     key: Key | None = None
-    """``None`` for a host outside of the swarm."""
+    """``None`` for an external host."""
     aliases: tuple[str, ...] = ()
     networks: tuple[ExpectedAddresses, ...] = ()
-    """Networks of both; none where they share no network."""
+    """Expected addresses on each shared network; empty if they share none."""
     host: MentionedHost | None = None
-    """Where the container names it."""
+    """Where the container's configuration refers to it."""
 
     @property
     def query_names(self) -> tuple[str, ...]:
-        """All names for it, the one that the container uses first."""
+        """All its names, starting with the one that the container uses."""
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
         return tuple(dict.fromkeys((*used, self.name, *self.aliases, *tasks)))
@@ -50,7 +50,10 @@ class NameEntry:
 def expected_names(
     endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str], view: NetworkState
 ) -> tuple[NameEntry, ...]:
-    """Returns what a container may name, what it does name first. ``environment`` is what its programs really have."""
+    """Returns the names that a container can use, those it refers to first.
+
+    ``environment`` is the actual environment of its processes.
+    """
     entries = {one.name: one for one in _on_networks(endpoint, view)}
     by_name = {name.lower(): one.name for one in entries.values() for name in (*one.aliases, one.name)}
     networks = {network.name for network in view.snapshot.networks.values()}
@@ -70,7 +73,7 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Returns a service that calls as the container does: its labels are for others to read."""
+    """Returns a service with the container's configuration, minus labels, which are meant for other readers."""
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:
         return Service(id=endpoint.id, env=env, networks=tuple(ServiceNetwork(target=id) for id in endpoint.addresses))
@@ -84,7 +87,7 @@ def _on_networks(endpoint: TraceEndpoint, view: NetworkState) -> Iterable[NameEn
     for id in endpoint.addresses:
         network = view.snapshot.networks.get(id)
         if network is None or network.ingress or network.name == "bridge":
-            continue  # nobody has a name there
+            continue  # these networks have no service discovery
         for service in index.services_on(network):
             attached = (one for one in service.networks if one.target in (id, network.name))
             aliases = next((one.aliases for one in attached), ())
@@ -107,7 +110,7 @@ def _add(
 
 
 def expected_addresses(service: Service, network: Network, view: NetworkState) -> ExpectedAddresses:
-    """Returns what a service's name stands for on a network."""
+    """Returns the addresses that a service's name should resolve to on a network."""
     virtual = next((one.address for one in service.virtual_ips if one.network_id == network.id), "")
     settled = {address for task, address in view.settled(network) if task.service_id == service.id}
     task_names = dict(_tasks(service, network, view))
@@ -120,7 +123,7 @@ def expected_addresses(service: Service, network: Network, view: NetworkState) -
 
 
 def _tasks(service: Service, network: Network, view: NetworkState) -> Iterator[tuple[str, str]]:
-    """Yields address and name of the tasks on a network, those that have just ended first."""
+    """Yields the address and name of each task on a network, those that just stopped first."""
     index = relations(view.snapshot)
     tasks = [one for one in index.tasks_of(service.id) if not one.is_over or view.age(one) < 2 * SETTLE_TIME]
     for task in sorted(tasks, key=lambda one: not one.is_over):

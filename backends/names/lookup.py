@@ -1,4 +1,4 @@
-"""Asks the resolvers of containers for all names that they may use."""
+"""Resolves all names that a container can use, through its own resolver."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from backends.state.relations import relations
 from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
 from backends.trace.evidence import MAX_REPLICAS
 
-#: Names that a node is asked for at the same time.
+#: Names per request to a node.
 _BATCH_SIZE = 50
 
 
 @dataclass(frozen=True, slots=True)
 class Sibling:
-    """Another replica, and what it was answered differently."""
+    """Another replica, and the names for which it got different answers."""
 
     endpoint: TraceEndpoint
     differs: tuple[str, ...] = ()
@@ -34,27 +34,27 @@ class Sibling:
 
 @dataclass(frozen=True, slots=True)
 class DnsReport:
-    """Answers to one container, and to the other replicas of its service."""
+    """DNS answers in one container and in the other replicas of its service."""
 
     view: NetworkState
     endpoint: TraceEndpoint | None = None
-    """``None`` where nothing runs."""
+    """``None`` if nothing is running."""
     rows: tuple[NameComparison, ...] = ()
     siblings: tuple[Sibling, ...] = ()
     inside: responses.ContainerNetState | None = None
     problem: str = ""
-    """Why it could not be asked."""
+    """Why the lookups could not run."""
     seconds: float = 0.0
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Returns an object, and the replicas to ask: its own first, then the others of its service."""
+    """Returns an object and the replicas to query: its own first, then the others of its service."""
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
-        return TraceEnd("it"), ()  # it has gone
+        return TraceEnd("it"), ()  # it no longer exists
     end = end_of(snapshot, key)
     if end.service is None:
-        # A container in its node's network has a resolver of its own all the same.
+        # A container on the host network still has its own resolver settings.
         return end, tuple(replace(endpoint, id=key.id) for endpoint in end.endpoints)
     index = relations(snapshot)
     ids = {index.task_name(task): task.container_id for task in index.tasks_of(end.service.id) if not task.is_over}
@@ -65,7 +65,7 @@ def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndp
 
 
 def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
-    """Returns the nodes to look into: those of the replicas, and all that have a part in their networks."""
+    """Returns the nodes to probe: those of the replicas, and all that are on their networks."""
     end, endpoints = replicas_of(snapshot, key)
     tasks = (task for network in end.networks for task in relations(snapshot).tasks_in(network.id) if not task.is_over)
     node_ids = dict.fromkeys((*(endpoint.node_id for endpoint in endpoints), *(task.node_id for task in tasks)))
@@ -74,7 +74,7 @@ def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
 
 
 async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
-    """Asks for all names that an object may use. Never raises ``BackendError``."""
+    """Resolves all names that an object can use. Never raises ``BackendError``."""
     started, snapshot = time.monotonic(), cluster.snapshot
     end, endpoints = replicas_of(snapshot, key)
     env_terms = {one.name for one in snapshot.services.values()} | {"://"}
@@ -117,7 +117,7 @@ async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
 
 
 async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Collection[str]) -> NetworkState:
-    """Lists the tasks of services: they send no events, and one that was just replaced would count as a fault."""
+    """Lists the services' tasks again: tasks send no events, so one just replaced would look like a fault."""
     try:
         tasks = await cluster.engine.list(Kind.TASK, {"service": tuple(services)})
     except BackendError:

@@ -1,4 +1,4 @@
-"""What is behind a virtual address or a published port: the tasks, as the load balancer of each node has them."""
+"""Backends of a virtual IP or published port, as each node's load balancer lists them."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ from backends.names.compare import NameComparison
 from backends.names.expected import ExpectedAddresses, expected_addresses
 from backends.trace.evidence import SMALL
 
-#: What a node says of a target: all is well, or a few words about what is not.
+#: States of a backend on a node.
 OK, CHANGING, UNLISTED, UNKNOWN = "ok", "changing", "not in its list", "not tried"
 
 
 @dataclass(frozen=True, slots=True)
 class BackendSet:
-    """Targets of one address or port."""
+    """Backends of one address or port."""
 
     what: str
     """``10.0.11.3``, or ``port 443``."""
     key: str
-    """What load balancers call it; empty where calls go to the tasks themselves."""
+    """Key in the load balancers' tables; empty if clients connect to the tasks directly."""
     addresses: ExpectedAddresses
     nodes: tuple[str, ...]
     """IDs of the nodes whose load balancer was read."""
     pinged: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """Result of a packet, by node and address."""
+    """Ping result by node and address."""
 
     def state(self, view: NetworkState, node_id: str, address: str) -> str:
-        """Returns whether a node has a target in its list and reaches it."""
+        """Returns whether a node lists a backend and can reach it."""
         balancer = view.balancers[node_id, self.addresses.network.id]
         result = self.pinged.get((node_id, address), UNKNOWN)
         if self.key and balancer.balances and address not in balancer.targets.get(self.key, ()):
@@ -41,7 +41,7 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the address that a name leads to, then the ports that its service publishes on every node."""
+    """Yields the backends of a name's address, then those of the ports that its service publishes on every node."""
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):
         yield BackendSet(
@@ -63,7 +63,7 @@ def _nodes(view: NetworkState, addresses: ExpectedAddresses) -> tuple[str, ...]:
 
 
 async def ping_backends(cluster: Cluster, sets: Sequence[BackendSet]) -> dict[tuple[str, str], str]:
-    """Sends a small packet to each target, from the load balancer of each node; returns the results by both."""
+    """Pings each backend from each node's load balancer; returns the results by node and address."""
 
     async def ping_from(node_id: str, addresses: ExpectedAddresses) -> dict[tuple[str, str], str]:
         to = [*addresses.tasks, *addresses.changing]

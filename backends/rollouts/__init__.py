@@ -1,5 +1,5 @@
-"""State of rollouts: progress of each replica, failures, obstacles. Pure, from the snapshot alone.
+"""State of rollouts: each replica's progress, failures and blockers. Pure; computed from the snapshot.
 
-``backends.change.service.convergence`` alone judges whether a change has ended; this package shows the way there, also
-of changes that were made elsewhere.
+Only ``backends.change.service.convergence`` decides whether a change has ended. This package shows the progress, also
+of changes made by other clients.
 """

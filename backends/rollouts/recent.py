@@ -6,16 +6,16 @@ from collections.abc import Iterable
 
 from backends.model import Event, Service, Snapshot
 
-#: Seconds for which a change is shown after it.
+#: Seconds for which a finished change is shown.
 RECENT_WINDOW = 3600.0
-#: Seconds for which a rollback is shown: its end does not settle the matter.
+#: Seconds for which a rollback is shown; longer, because its cause still needs fixing.
 ROLLBACK_WINDOW = 86400.0
 #: States of an update that continues, or waits for the user.
 _OPEN = frozenset({"updating", "rollback_started", "paused", "rollback_paused"})
 
 
 def is_recent(service: Service, now: float) -> bool:
-    """Tells whether a service is updating, paused or rolled back, or was created or changed lately."""
+    """Whether a service is updating, paused or rolled back, or was recently created or changed."""
     update = service.update
     if update is not None and update.state in _OPEN:
         return True
@@ -26,7 +26,7 @@ def is_recent(service: Service, now: float) -> bool:
 
 
 def recent(snapshot: Snapshot, now: float) -> tuple[Service, ...]:
-    """Returns those services, in any order."""
+    """Returns the services with a recent rollout, in no particular order."""
     return tuple(service for service in snapshot.services.values() if is_recent(service, now))
 
 

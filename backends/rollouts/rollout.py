@@ -1,4 +1,4 @@
-"""Rollout of one service as a value: its phase, its replicas, its failures against what its policy allows."""
+"""The rollout of one service: its phase, its replicas, and its failures compared with its policy."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from backends.state.service_health import SlotHealth, service_health, slots_of
 
 
 class Phase(StrEnum):
-    """Phase of the rollout, in the words of the lists."""
+    """Phase of a rollout; the values are displayed in tables."""
 
     UPDATING = "updating"
     ROLLING_BACK = "rolling back"
@@ -22,18 +22,16 @@ class Phase(StrEnum):
     ROLLBACK_PAUSED = "rollback paused"
     ROLLED_BACK = "rolled back"
     STARTING = "starting"
-    """No rollout: wanted tasks are not running yet."""
+    """No rollout, but the desired tasks are not running yet."""
     FAILED = "failed"
     DONE = "done"
 
     @property
     def in_progress(self) -> bool:
-        """True while the swarm works on it."""
         return self in (Phase.UPDATING, Phase.ROLLING_BACK, Phase.STARTING)
 
     @property
     def is_rollback(self) -> bool:
-        """True if it returns, or returned, to the previous spec."""
         return self in (Phase.ROLLING_BACK, Phase.ROLLBACK_PAUSED, Phase.ROLLED_BACK)
 
 
@@ -45,7 +43,7 @@ class ReplicaStep(StrEnum):
     """Running, for less than the policy's monitor time."""
     STARTING = "starting"
     RETRYING = "again"
-    """Further attempt after a failed one."""
+    """Another attempt after a failed one."""
     PENDING = "pending"
     """No suitable node."""
     FAILED = "failed"
@@ -61,7 +59,7 @@ class ReplicaStep(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Replica:
-    """Replica: a slot, or a node of a global service."""
+    """A replica: a slot, or one node of a global service."""
 
     slot: int
     """0 for global services."""
@@ -87,13 +85,12 @@ class Rollout:
     service: Service
     phase: Phase
     convergence: Convergence
-    """Judgement: whether it has ended, and why."""
+    """Whether it has ended, and why."""
     sides: Sides
     started: float | None
     ended: float | None
     replicas: tuple[Replica, ...] = ()
     tasks_listed: bool = True
-    """True if the service's tasks were read."""
     done: int = 0
     """Replicas that run the service's present spec."""
     desired: int = 0
@@ -127,8 +124,11 @@ def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
 
 
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
-    """Describes a service's last change. ``rolled_at`` is the start of its rollback, if events tell it: where only
-    settings differ, not the image, nothing else distinguishes tasks before and after it."""
+    """Describes a service's last change.
+
+    ``rolled_at`` is the start of its rollback, if known from events. When only settings differ, not the image, nothing
+    else distinguishes the tasks from before and after it.
+    """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
     update = service.update
@@ -162,7 +162,7 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
 
 
 def _evaluate(service: Service, tasks: Sequence[Task], parts: Sides, snapshot: Snapshot) -> Convergence:
-    """Asks for the judgement as if all its waiting times had passed: this change began earlier."""
+    """Evaluates convergence as if all timeouts had elapsed, since the change started earlier."""
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
     started = None if service.update is None else 0.0
     rolling_back = service.update is not None and service.update.state.startswith("rollback") and parts.manual
@@ -185,7 +185,7 @@ _ENDS = {
 
 
 def _phase(service: Service, convergence: Convergence) -> Phase:
-    """Corrects the phase of a requested rollback, which the judgement reports as converged."""
+    """Corrects the phase of a requested rollback, which the convergence check reports as converged."""
     state = service.update.state if service.update is not None else ""
     if state == "rollback_started" and convergence.progress.ended:  # see ``rollback_left_open``
         return Phase.ROLLED_BACK if convergence.progress is ConvergenceState.CONVERGED else Phase.FAILED
@@ -193,8 +193,10 @@ def _phase(service: Service, convergence: Convergence) -> Phase:
 
 
 def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) -> tuple[SlotHealth, ...]:
-    """Returns the wanted replicas and, if these are too few, those whose task was just told to stop: a replica stays in
-    the list between its previous task and its new one."""
+    """Returns the desired replicas, filled up with those whose task is just stopping.
+
+    This keeps a replica in the list between its old task and its new one.
+    """
     slots = slots_of(tasks, snapshot.nodes, now)
     if len(slots) >= desired:
         return slots
@@ -236,8 +238,11 @@ def _replica(slot: SlotHealth, parts: Sides, phase: Phase, config: RolloutConfig
 
 
 def _first(tasks: Sequence[Task], parts: Sides) -> float:
-    """Returns the time after which attempts belong to this change. Earlier ones belong to another change to the same
-    image: only a requested rollback knows its attempts by their image alone."""
+    """Returns the time after which attempts belong to this change.
+
+    Earlier ones belong to another change to the same image. This only matters for a requested rollback, whose attempts
+    are identified by image alone.
+    """
     if not (parts.manual and parts.images_differ):
         return 0.0
     return max(

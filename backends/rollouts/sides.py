@@ -1,7 +1,7 @@
-"""Tasks from before a change, and from after it.
+"""Distinguishes the tasks from before and after a change.
 
-The engine does not record from which version of its service a task was created. The leader stamps both the rollout's
-start and the creation of tasks, so those two are compared; where images differ, they decide.
+The engine does not record which version of its service a task was created from. The leader timestamps both the
+rollout's start and each task's creation, so those are compared. If the images differ, they decide instead.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from backends.model import Service, Task
 
 @dataclass(frozen=True, slots=True)
 class Sides:
-    """Both sides of one change."""
+    """The old and new side of one change."""
 
     image: str
     """Image of the service's present spec."""
@@ -25,11 +25,11 @@ class Sides:
     """Time from which new tasks belong to this change."""
     is_rollback: bool = False
     manual: bool = False
-    """True if the user requested a rollback: the engine's own leaves no spec to go back to."""
+    """True for a user-requested rollback. An automatic one leaves no previous spec."""
     rollback_start: float | None = None
-    """Start of the engine's own rollback, if known."""
+    """Start of the automatic rollback, if known."""
     completed: bool = False
-    """True if the rollout completed: then all running tasks are as wanted."""
+    """True if the rollout completed, so all running tasks are up to date."""
 
     @property
     def images_differ(self) -> bool:
@@ -37,7 +37,7 @@ class Sides:
         return bool(self.other) and self.other != self.image
 
     def is_new(self, task: Task) -> bool:
-        """Tells whether this change created the task: a new one, or in a rollback an abandoned one."""
+        """Whether this change created the task: a new one, or in a rollback an abandoned one."""
         if not self.is_rollback:
             return (task.created or 0.0) >= self.started
         if self.images_differ:
@@ -47,7 +47,7 @@ class Sides:
         return self.started <= (task.created or 0.0) < self.rollback_start
 
     def is_current(self, task: Task) -> bool:
-        """Tells whether the task has the present spec."""
+        """Whether the task has the current spec."""
         created = task.created or 0.0
         if not self.is_rollback:
             return self.completed or created >= self.started
@@ -60,7 +60,7 @@ class Sides:
         return created >= self.rollback_start or created < self.started
 
     def counted(self, task: Task) -> bool:
-        """Tells whether its failure counts against the present policy."""
+        """Whether the task's failure counts against the current policy."""
         if self.is_rollback:
             return self.is_current(task) and (task.created or 0.0) >= (self.rollback_start or self.started)
         return self.is_new(task)
@@ -70,7 +70,7 @@ def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = Non
     """Returns the two sides of a service's last change."""
     update = service.update
     if update is None:
-        # Nothing is being replaced: the existing tasks are as wanted; those created since show the change's effect.
+        # Nothing is being replaced: existing tasks are up to date, and those created since show the change's effect.
         return Sides(service.image, started=service.updated or 0.0, completed=True)
     started = update.started or 0.0
     if not update.state.startswith("rollback"):
@@ -91,6 +91,6 @@ def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = Non
 
 
 def _abandoned_image(service: Service, tasks: Iterable[Task], started: float) -> str:
-    """Returns the abandoned image: the engine's own rollback forgets it, its tasks do not."""
+    """Finds the abandoned image in the tasks, since an automatic rollback drops it from the service."""
     tried = [t for t in tasks if (t.created or 0.0) >= started and t.image not in ("", service.image)]
     return max(tried, key=lambda t: t.created or 0.0).image if tried else ""

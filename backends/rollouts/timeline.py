@@ -31,8 +31,10 @@ class Interval:
 
 
 def intervals(lane: Replica, run: Rollout, now: float) -> tuple[Interval, ...]:
-    """Returns the intervals of a replica, oldest first; where two overlap, the later one is the newer task. A task's
-    states are stamped by its node, its creation by the leader: a clock that is ahead shortens an interval."""
+    """Returns the intervals of a replica, oldest first. If two overlap, the later one is the newer task.
+
+    A task's states are timestamped by its node and its creation by the leader, so clock skew can shorten an interval.
+    """
     result: list[Interval] = []
     for task in lane.tasks:
         result += _task_intervals(task, run, now)
@@ -60,7 +62,7 @@ def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
 
 
 def span(run: Rollout, now: float) -> tuple[float, float]:
-    """Returns the start and end of the visible time: the rollout with a moment before it, up to now or to its end."""
+    """Returns the start and end of the displayed time range: the rollout, up to now or to its end."""
     start = run.started if run.started is not None else now
     last = max((task.since or 0.0 for lane in run.replicas for task in lane.tasks), default=0.0)
     end = (

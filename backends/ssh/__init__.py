@@ -1,1 +1,1 @@
-"""Machines over plain SSH: finds a node's targets, checks trust, and shares one connection for each."""
+"""SSH access to machines: resolves a node's targets, verifies host keys, and shares one connection per target."""

@@ -1,4 +1,4 @@
-"""Single attempt to connect and log in within its time limits: returns a connection, or an error in words."""
+"""A single attempt to connect and log in, with timeouts and readable errors."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from backends.ssh.target import SshTarget
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection
 
-#: Limits in seconds for the TCP connection, for the server's greeting after it, and for the login.
+#: Timeouts in seconds for the TCP connection, the server's greeting and the login.
 CONNECT_TIMEOUT, GREETING_TIMEOUT, LOGIN_TIMEOUT = 5.0, 8.0, 30.0
-#: Limit in seconds for the TCP connection to a machine that was there a moment ago: a lost SYN is sent again after 1 s
-#: and 3 s, and a fresh one finds a restored link sooner.
+#: TCP timeout in seconds for a machine that was reachable a moment ago. A lost SYN is retransmitted after 1 s and 3 s,
+#: so a new attempt detects a restored link sooner.
 QUICK_TIMEOUT = 2.5
-#: (seconds, maximum of unanswered ones) of SSH's own keepalive. The kernel notices a cut link; this one notices a
-#: frozen sshd. Behind a hop the kernel sees only the hop.
+#: SSH keepalive as (interval in seconds, maximum missed). The kernel detects a broken link; this detects a frozen sshd.
+#: Behind a jump host, the kernel only sees the jump host.
 _KEEPALIVE, _KEEPALIVE_INDIRECT = (30, 2), (3, 2)
 #: Ciphers in order of preference, those with hardware support first: asyncssh does AES-GCM about twice as fast as
 #: ChaCha20.
@@ -37,7 +37,7 @@ _FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 
 
 class Attempt:
-    """A single attempt. ``gate`` limits concurrent attempts; it is released while the user types."""
+    """One connection attempt. ``gate`` limits concurrent attempts; it is released while the user types."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class Attempt:
         on_prompt: Callable[[bool], None],
         quick: bool = False,
     ) -> None:
-        """``asking`` is called when the user is asked, and when that has ended."""
+        """``on_prompt`` is called with ``True`` when the user is prompted, and with ``False`` afterwards."""
         self._target, self._known_hosts, self._lookups = target, known_hosts, lookups
         self._gate, self._on_prompt, self._quick = gate, on_prompt, quick
         self._holding = False
@@ -65,7 +65,10 @@ class Attempt:
         self.steps: list[LoginStep] = []
 
     async def connect(self, tunnel: SSHClientConnection | None) -> SSHClientConnection:
-        """Connects and logs in. Raises ``Wanted`` where the user must answer first, else ``BackendError``."""
+        """Connects and logs in.
+
+        Raises ``InputRequired`` if the user must answer a prompt first, else ``BackendError``.
+        """
         loop = asyncio.get_running_loop()
         await self._acquire_gate()
         self._started = loop.time()
@@ -163,7 +166,7 @@ class Attempt:
             host_key_alias=target.host_key_alias or None,
             compression_algs=None,
             x509_trusted_certs=None,
-            client_keys=None,  # the login offers them itself, and the agent's
+            client_keys=None,  # Login offers the keys itself, including the agent's
             agent_path=None,
             gss_host=None,
             host_based_auth=False,
@@ -184,7 +187,7 @@ class Attempt:
     def _set_timeout(self, seconds: float) -> None:
         self._limit = seconds
         if self._timeout is not None:
-            with contextlib.suppress(RuntimeError):  # the time has just run out
+            with contextlib.suppress(RuntimeError):  # the timeout has just expired
                 self._timeout.reschedule(asyncio.get_running_loop().time() + seconds)
 
     def _on_login_start(self) -> None:
@@ -227,12 +230,15 @@ class Attempt:
 
 
 def _algorithms(target: SshTarget, trust: Trust) -> dict[str, list[str]]:
-    """Returns asyncssh's options for the algorithms to offer. Raises ``Unreachable`` where a list of the configuration
-    leaves none: the defaults would use what the user has excluded."""
+    """Returns asyncssh's options for the algorithms to offer.
+
+    Raises ``Unreachable`` if a configured list has no supported algorithm: falling back to the defaults would use
+    algorithms that the user excluded.
+    """
     from asyncssh import encryption, kex, mac
 
     def usable(option: str, configured: Sequence[str], available: Sequence[bytes]) -> list[str]:
-        # asyncssh refuses a list with names that it does not know.
+        # asyncssh rejects a list that contains unknown names.
         if supported := [name for name in configured if name.encode() in available]:
             return supported
         raise problems.no_algorithm(target.host, option, configured)

@@ -1,8 +1,7 @@
-"""Grouping of hosts by the blocks of SSH's configuration that match them: hosts with the same blocks have the same
-settings.
+"""Groups hosts by the SSH config blocks that match them: hosts with the same blocks have the same settings.
 
-``ssh -G`` costs some 20 ms of a core, so that running it for each of 300 nodes would take seconds. Only certain matches
-count; where a file has conditions of another kind (``Match``), each host is looked up separately.
+``ssh -G`` takes about 20 ms of CPU, so running it for each of 300 nodes would take seconds. Only definite matches
+count; if a file has other conditions (``Match``), each host is looked up separately.
 """
 
 from __future__ import annotations
@@ -27,15 +26,18 @@ _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 
 
 class HostBlocks:
-    """All ``Host`` lines of the files that ssh would read, those of included files too, whether or not they apply where
-    they are included: a line too many only separates hosts that are alike."""
+    """All ``Host`` lines of the files that ssh would read.
+
+    Included files count whether or not their ``Include`` applies: an extra line only splits a group of equivalent
+    hosts.
+    """
 
     def __init__(self, home: Path, file: Path | None) -> None:
         """``file`` replaces both files, as with ``ssh -F``."""
         self._pattern_lists: list[tuple[str, ...]] = []
         self._reliable = True
         self._hostnames: set[str] = set()
-        """Values of ``HostName``. Asked about one, ``ssh -G`` hides that its aliases lead to it."""
+        """``HostName`` values. For such a host, ``ssh -G`` does not reveal that aliases point to it."""
         user = home / ".ssh"
         files = [(file, user)] if file is not None else [(user / "config", user), (SYSTEM, SYSTEM.parent)]
         for path, base in files:
@@ -49,8 +51,11 @@ class HostBlocks:
         return tuple(_matches_host(patterns, host) for patterns in self._pattern_lists)
 
     def hosts(self) -> tuple[str, ...]:
-        """Returns the literal host names, without patterns, in their order. Leaves out invalid names: systemd's
-        ``machine/.host`` (``20-systemd-ssh-proxy.conf``, from version 256 on) is this machine itself."""
+        """Returns the literal host names in order, without patterns.
+
+        Invalid names are skipped, such as systemd's ``machine/.host`` (``20-systemd-ssh-proxy.conf``, since version
+        256), which is the local machine.
+        """
         return tuple(dict.fromkeys(word for words in self._pattern_lists for word in words if names.is_host(word)))
 
     def _read(self, path: Path, base: Path, depth: int) -> None:

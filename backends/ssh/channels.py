@@ -1,5 +1,7 @@
-"""Channels of a connection: a socket there, or a command. Bytes only: asyncssh's default, text in UTF-8, ends the whole
-connection at the first byte that is not."""
+"""SSH channels to a remote socket or command.
+
+All channels carry bytes: with asyncssh's default, UTF-8 text, the first invalid byte closes the whole connection.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +19,11 @@ from backends.transport.pipe import PlainPipe, TcpPipe
 if TYPE_CHECKING:
     from asyncssh import SSHClientChannel, SSHUNIXChannel
 
-#: Receive window of a channel in bytes: at 30 ms of round trip 4 MiB are 130 MB/s.
+#: Receive window of a channel in bytes: 4 MiB allows 130 MB/s at a 30 ms round trip.
 WINDOW = 4 * 1024 * 1024
-#: Maximum bytes of a packet: nothing of one is read before all of it is there, which over 64 kbit/s is a second.
+#: Maximum packet size in bytes. A packet cannot be read until it is complete, which takes a second at 64 kbit/s.
 PACKET = 8 * 1024
-#: Seconds that opening a channel may take, the wait for a slot included.
+#: Timeout in seconds for opening a channel, including the wait for a session slot.
 CHANNEL_TIMEOUT = 15.0
 
 
@@ -37,10 +39,10 @@ class ChannelSession:
     def session_started(self) -> None: ...
 
     def data_received(self, data: bytes, datatype: int | None) -> None:
-        """Receives output of the other side; ``datatype`` is set for stderr."""
+        """Receives remote output; ``datatype`` is set for stderr."""
 
     def eof_received(self) -> bool:
-        """Notes that the other side sends no more; ``True`` lets us go on sending."""
+        """Called on remote EOF; returning ``True`` keeps the channel open for sending."""
         return True
 
     def pause_writing(self) -> None: ...
@@ -54,15 +56,16 @@ class ChannelSession:
     def exit_signal_received(self, signal: str, core_dumped: bool, msg: str, lang: str) -> None: ...
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Notes that the channel has ended."""
         on_end, self.on_end = self.on_end, None
         if on_end is not None:
             on_end()
 
 
 async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNIXChannel[bytes]:
-    """Opens a channel to a socket there, its data given to ``session``. Raises ``asyncssh.ChannelOpenError``, which has
-    no reason, or ``BackendError``."""
+    """Opens a channel to a remote unix socket and passes its data to ``session``.
+
+    Raises ``asyncssh.ChannelOpenError``, which gives no reason, or ``BackendError``.
+    """
     connection = await link.connect()
     handler: Any = session
     try:
@@ -77,7 +80,7 @@ async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNI
 
 
 async def open_tcp(link: SshLink, host: str, port: int) -> TcpPipe:
-    """Opens a connection from there to an address. Raises ``Unreachable`` with the server's reason."""
+    """Opens a TCP connection from the remote machine. Raises ``Unreachable`` with the server's reason."""
     import asyncssh
 
     connection = await link.connect()
@@ -102,11 +105,12 @@ async def open_session(
     on_slot: Callable[[SessionSlot], None] = lambda _: None,
     **options: Any,
 ) -> SSHClientChannel[bytes]:
-    """Opens a channel that runs a command, or the login shell without one; waits while the server allows no more. A
-    lasting ``use`` leaves one slot to short ones. ``on_slot`` is called with the slot taken.
+    """Opens a channel that runs ``command``, or the login shell; waits while the server's session limit is reached.
 
-    Raises ``TimedOut`` where no slot came free, ``asyncssh.ChannelOpenError`` where there is none at all, and
-    ``Unreachable`` at once for a dispensable stream.
+    A long-lived ``use`` leaves one slot free for short ones. ``on_slot`` is called with the acquired slot.
+
+    Raises ``TimedOut`` if no slot became free, ``asyncssh.ChannelOpenError`` if the server allows no sessions at all,
+    and ``Unreachable`` immediately for an optional stream.
     """
     import asyncssh
 

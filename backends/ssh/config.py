@@ -1,7 +1,7 @@
-"""OpenSSH's settings for a host: from ``ssh -G`` where ``ssh`` is present, else from ``config_reader``.
+"""OpenSSH settings for a host: from ``ssh -G`` if ``ssh`` is installed, else from ``config_reader``.
 
-``ssh -G`` knows every option and the system-wide file; asyncssh's reader fails a whole file over some, so it is the
-second choice, and its errors are shown. Both end as the same ``SshSettings``.
+``ssh -G`` knows every option and the system-wide file. asyncssh's reader rejects a whole file over some options, so it
+is the fallback, and its errors are shown. Both produce the same ``SshSettings``.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from backends.ssh import library
 from backends.ssh.blocks import HostBlocks
 from backends.ssh.config_reader import read_config
 
-#: Limit in seconds; ``Match exec`` may run anything.
+#: Timeout in seconds; ``Match exec`` can run anything.
 _TIMEOUT = 10.0
-#: Maximum of concurrent runs: one costs 20 ms of a core.
+#: Maximum concurrent ``ssh -G`` runs; each takes 20 ms of CPU.
 _MAX_CONCURRENT = 4
 _APPLYING = re.compile(r"debug1: (?P<file>.+) line \d+: Applying options for (?P<host>.+)")
 _HASH = re.compile(r"[0-9a-f]{40}")
@@ -45,7 +45,7 @@ _LISTS = frozenset(
 
 
 class BrokenConfig(Unreachable):
-    """SSH's configuration cannot be read for a host: what it demands of that host is not known."""
+    """The SSH config cannot be read for a host, so its requirements for that host are unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,10 +54,10 @@ class SshSettings:
 
     values: Mapping[str, tuple[str, ...]]
     origin: str
-    """Source in words: ``~/.ssh/config, Host worker-*``, or ``ssh -G``."""
+    """Source for display: ``~/.ssh/config, Host worker-*``, or ``ssh -G``."""
 
     def get(self, name: str, default: str = "") -> str:
-        """Returns the value of an option; the default where there is none, or ``none``."""
+        """Returns the value of an option, or ``default`` if it is unset or ``none``."""
         value = " ".join(self.values.get(name, ()))
         return default if not value or value.lower() == "none" else value
 
@@ -67,17 +67,19 @@ class SshSettings:
         return () if len(values) == 1 and values[0].lower() == "none" else values
 
     def get_bool(self, name: str, default: bool) -> bool:
-        """Tells whether an option is ``yes`` (some print ``true``)."""
+        """Returns whether an option is ``yes`` (some are printed as ``true``)."""
         value = self.get(name).lower()
         return value in ("yes", "true") if value else default
 
 
 class SshConfig:
-    """Reader of the settings, which remembers those of each (host, user, port) until ``forget``."""
+    """Reads SSH settings and caches them per (host, user, port) until ``forget``."""
 
     def __init__(self, *, home: Path | None = None, file: Path | None = None, program: str | None = None) -> None:
-        """``file`` replaces ``~/.ssh/config`` and the system-wide file; ``program`` is ``ssh``'s path, ``""`` to do
-        without."""
+        """``file`` replaces ``~/.ssh/config`` and the system-wide file.
+
+        ``program`` is the path of ``ssh``, or ``""`` to not use it.
+        """
         self._home = home or Path(folders.home())
         self._file = file
         self._program = program
@@ -90,19 +92,21 @@ class SshConfig:
 
     @property
     def home(self) -> Path:
-        """Folder that ``~`` stands for."""
+        """Directory that ``~`` expands to."""
         return self._home
 
     def forget(self) -> None:
-        """Forgets all settings: the files may have been edited."""
+        """Clears the cache, since the files may have been edited."""
         self._cache.clear()
         self._by_signature.clear()
         self._which.cache_clear()
         self._blocks = None
 
     async def settings(self, host: str, user: str = "", port: int = 0) -> SshSettings:
-        """Returns the settings for a host that ``names.is_host``. Raises ``Unreachable`` with the error in the
-        configuration, or ``TimedOut``."""
+        """Returns the settings for a host that passes ``names.is_host``.
+
+        Raises ``Unreachable`` for a config error, or ``TimedOut``.
+        """
         key = (host, user, port)
         async with self._gate:
             if key not in self._cache:
@@ -150,7 +154,7 @@ class SshConfig:
             ) from error
         finally:
             if process.returncode is None:
-                # Ends the processes of a Match exec too: they have our pipes.
+                # Also kill the processes of a Match exec, which hold our pipes.
                 with contextlib.suppress(OSError):
                     os.killpg(process.pid, signal.SIGKILL)
                 with contextlib.suppress(TimeoutError):
@@ -171,7 +175,7 @@ class SshConfig:
         return ""
 
     def abbreviate(self, path: str) -> str:
-        """Writes a path with ``~`` for the home folder."""
+        """Replaces the home directory in a path with ``~``."""
         home = f"{self._home}{os.sep}"
         return f"~{os.sep}{path.removeprefix(home)}" if path.startswith(home) else path
 
@@ -196,7 +200,7 @@ class SshConfig:
 
 
 def _ssh_home(home: Path) -> Path:
-    """Returns the folder in which ssh looks for its files: the account's, whatever ``HOME`` says."""
+    """Returns the home directory that ssh uses: the account's, regardless of ``HOME``."""
     try:
         return Path(pwd.getpwuid(os.getuid()).pw_dir)
     except KeyError:
@@ -204,7 +208,9 @@ def _ssh_home(home: Path) -> Path:
 
 
 def _is_host_independent(settings: SshSettings, host: str) -> bool:
-    """Tells whether the host's name occurs in no option but the two that are its name, nor in a hash (``%C``)."""
+    """Returns whether the host name occurs only in ``host`` and ``hostname``, and no option contains a hash
+    (``%C``).
+    """
     name = host.lower()
     own = settings.get("hostname") == name
     rest = (text for key, texts in settings.values.items() if key not in ("host", "hostname") for text in texts)
@@ -217,7 +223,7 @@ def _parse_output(output: str) -> dict[str, tuple[str, ...]]:
         name, _, value = line.partition(" ")
         name = name.lower()
         if name == "controlpath":
-            continue  # it mostly names the host, and does not matter here
+            continue  # usually contains the host name, and is not used here
         if name in ("userknownhostsfile", "globalknownhostsfile"):
             values[name] = tuple(_split_args(value))
         elif name in _LISTS:
@@ -228,12 +234,12 @@ def _parse_output(output: str) -> dict[str, tuple[str, ...]]:
 
 
 def _split_args(text: str) -> Sequence[str]:
-    """Splits words as OpenSSH does, with file names in ``"…"`` that contain blanks."""
+    """Splits arguments like OpenSSH, with double quotes around file names that contain spaces."""
     return [quoted or plain for quoted, plain in re.findall(r'"([^"]*)"|(\S+)', text)]
 
 
 def _error_line(stderr: str) -> str:
-    """Returns the last line of ssh's output that is no debug line."""
+    """Returns the first line of ssh's stderr that is not debug output."""
     lines = [
         line.strip() for line in stderr.splitlines() if line.strip() and not line.startswith(("debug", "OpenSSH_"))
     ]

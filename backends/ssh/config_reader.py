@@ -1,4 +1,4 @@
-"""SSH's configuration where there is no ``ssh``: asyncssh's reader, brought to give what ``ssh -G`` would."""
+"""Reads the SSH config when ``ssh`` is not installed, using asyncssh's reader adapted to match ``ssh -G``."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def _texts(value: object) -> tuple[str, ...]:
 
 
 def _algorithms(values: Values) -> Values:
-    """Spells out the lists that add to the default one (``+``, ``^``), take from it (``-``), or have patterns."""
+    """Expands algorithm lists that add to the default (``+``, ``^``), remove from it (``-``), or contain patterns."""
     from asyncssh import encryption, kex, mac, public_key
 
     expanded: Values = {}

@@ -1,4 +1,4 @@
-"""Connection to a machine below SSH: name lookup, a TCP connection watched by the kernel, or a ``ProxyCommand``."""
+"""The connection underneath SSH: name lookup, TCP with kernel keepalives, or a ``ProxyCommand``."""
 
 from __future__ import annotations
 
@@ -14,14 +14,13 @@ from typing import Any
 from backends.engine.pool import CallPool
 from backends.errors import TimedOut
 
-#: Maximum of concurrent lookups: the resolver of a dead network blocks a thread for many seconds.
+#: Maximum concurrent lookups: on a dead network, the resolver blocks a thread for many seconds.
 _MAX_LOOKUPS = 16
-#: Seconds until the next address is tried while the one before has not answered (RFC 8305, section 5).
+#: Seconds before the next address is tried while the previous one has not responded (RFC 8305, section 5).
 _STAGGER = 0.25
 
-#: Seconds after which a cut link is noticed: kernel probes cost us nothing, where SSH's own keepalives of 300
-#: connections would keep a core busy. ``TCP_USER_TIMEOUT`` applies to data under way, the probes to a quiet connection
-#: (tcp(7)).
+#: Seconds until a broken link is detected. Kernel probes are free, whereas SSH keepalives on 300 connections would keep
+#: a core busy. ``TCP_USER_TIMEOUT`` covers data in flight, the probes an idle connection (tcp(7)).
 DEAD_LINK_TIMEOUT = 9.0
 _PROBES = (
     ("TCP_KEEPIDLE", 3),
@@ -32,14 +31,14 @@ _PROBES = (
 
 #: Offsets of ``tcpi_last_data_recv`` and ``tcpi_last_ack_recv`` in ``struct tcp_info`` (linux/tcp.h), in ms.
 _LAST_RECEIVED = struct.Struct("=52xII")
-#: Offset of ``tcpi_bytes_received`` in the same.
+#: Offset of ``tcpi_bytes_received`` in the same struct.
 _RECEIVED = struct.Struct("=128xQ")
 
 Address = tuple[int, int, int, str, Any]
 
 
 class Lookups:
-    """Resolver on daemon threads, so that one that hangs delays neither us nor the exit."""
+    """Resolves names on daemon threads, so that a hung lookup blocks neither the program nor its exit."""
 
     def __init__(self) -> None:
         self._pool = CallPool(_MAX_LOOKUPS)
@@ -61,8 +60,10 @@ class Lookups:
 
 
 async def dial(addresses: Sequence[Address], limit: float) -> socket.socket:
-    """Returns a connected socket to the first address that answers. Raises the last address's error (``OSError``), or
-    ``TimeoutError``."""
+    """Returns a socket connected to the first address that responds.
+
+    Raises the last ``OSError``, or ``TimeoutError``.
+    """
     waiting = list(addresses)
     running: set[asyncio.Task[socket.socket]] = set()
     error: OSError = TimeoutError("connect")
@@ -93,7 +94,7 @@ async def dial(addresses: Sequence[Address], limit: float) -> socket.socket:
     raise error
 
 
-#: Factory of sockets; tests put them into another network namespace.
+#: Socket factory; tests replace it to use another network namespace.
 make_socket = socket.socket
 
 
@@ -111,7 +112,7 @@ async def _connect(address: Address) -> socket.socket:
 
 
 def enable_keepalive(connection: socket.socket) -> bool:
-    """Lets the kernel notice a cut link; returns whether it can."""
+    """Enables TCP keepalive; returns whether the kernel can detect a broken link."""
     with contextlib.suppress(OSError):
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -122,14 +123,16 @@ def enable_keepalive(connection: socket.socket) -> bool:
 
 
 def has_user_timeout() -> bool:
-    """Tells whether this system can notice a cut link by itself, also with data under way."""
+    """Returns whether the kernel can detect a broken link even with data in flight."""
     return hasattr(socket, "TCP_USER_TIMEOUT")
 
 
 def seconds_since_received(connection: socket.socket) -> float:
-    """Returns the seconds since the last packet of the other side, acknowledgements included; 0 where this system does
-    not tell. The probes make a quiet connection answer every 3 s. The kernel's own time limit starts anew with every
-    write into a dead link, and would notice one written to just before its end twice as late."""
+    """Returns the seconds since the peer's last packet, including ACKs; 0 if the OS does not report it.
+
+    Keepalive probes make an idle peer respond every 3 s. The kernel's own timeout restarts with a write to a dead link,
+    so a write just before it expires would double the detection time.
+    """
     if not hasattr(socket, "TCP_INFO"):
         return 0.0
     try:
@@ -141,7 +144,7 @@ def seconds_since_received(connection: socket.socket) -> float:
 
 
 def bytes_received(connection: socket.socket) -> int:
-    """Returns the bytes received over a connection; 0 where this system does not tell."""
+    """Returns the bytes received on a connection; 0 if the OS does not report it."""
     if not hasattr(socket, "TCP_INFO"):
         return 0
     try:
@@ -155,7 +158,7 @@ _MAX_STDERR_BYTES = 2048
 
 
 class Proxy:
-    """Process of a ``ProxyCommand``. asyncssh could run it too, but would take its stderr for the server's words."""
+    """Process of a ``ProxyCommand``. asyncssh could run it, but would mistake its stderr for output of the server."""
 
     def __init__(self, command: str) -> None:
         self._command = command
@@ -165,7 +168,7 @@ class Proxy:
         """Last line of its stderr."""
 
     async def start(self) -> socket.socket:
-        """Starts it; returns our end. Raises ``OSError``."""
+        """Starts the process and returns the local end of its socket pair. Raises ``OSError``."""
         ours, theirs = socket.socketpair()
         try:
             ours.setblocking(False)
@@ -189,14 +192,14 @@ class Proxy:
         return ours
 
     def end(self) -> None:
-        """Ends it with all processes that it started."""
+        """Terminates the process group."""
         process = self._process
         if process is not None and process.returncode is None:
             with contextlib.suppress(OSError):
                 os.killpg(process.pid, signal.SIGTERM)
 
     async def finish(self) -> None:
-        """Ends it, and waits until it has."""
+        """Terminates the process and waits for it to exit."""
         if self._stderr_task is None or self._process is None:
             return
         self.end()
@@ -207,7 +210,7 @@ class Proxy:
             await self._stderr_task
 
     async def wait_for_stderr(self) -> None:
-        """Waits a moment for its last words, if it is ending."""
+        """Waits briefly for the final stderr output of an exiting process."""
         if self._stderr_task is not None:
             await asyncio.wait([self._stderr_task], timeout=0.5)
 

@@ -1,7 +1,8 @@
-"""Reads of an engine straight on the channels to its forwarded socket.
+"""Sends read requests to an engine directly over channels to its forwarded socket.
 
-Through the relay each takes a thread, a local connection and the SDK: with hundreds of nodes that costs more than SSH
-itself. Writes, logs and commands keep the relay, as do all requests where a command speaks for the engine.
+Through the relay, each request needs a thread, a local connection and the SDK, which with hundreds of nodes costs more
+than SSH itself. Writes, logs and execs still use the relay, as do all requests to an engine that is reached through a
+remote command.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from backends.state.feed.clock import SystemClock, clock_timeout
 if TYPE_CHECKING:
     from asyncssh import SSHUNIXChannel
 
-#: Maximum of requests that one engine is asked at once.
+#: Maximum concurrent requests per engine.
 _MAX_CONCURRENT = 4
 _MAX_HEAD_BYTES = 64 * 1024
 _READ_SIZE = 1024 * 1024
@@ -40,8 +41,10 @@ _BLANK_LINE = b"\r\n\r\n"
 
 
 class _ChannelHttpConnection(ChannelSession):
-    """HTTP connection on a channel. Its methods raise ``OSError`` where it ends early, ``ValueError`` where the answer
-    is no HTTP."""
+    """HTTP connection on an SSH channel.
+
+    Its methods raise ``OSError`` if it closes early, and ``ValueError`` if the response is not HTTP.
+    """
 
     def __init__(self) -> None:
         self._channel: SSHUNIXChannel[bytes] | None = None
@@ -56,7 +59,7 @@ class _ChannelHttpConnection(ChannelSession):
         if self.busy and not self.ended:
             self._reader.feed_data(data)
         else:
-            self.close()  # it would be taken for the next answer
+            self.close()  # unsolicited data would be mistaken for the next response
 
     def eof_received(self) -> bool:
         self.close()
@@ -73,7 +76,7 @@ class _ChannelHttpConnection(ChannelSession):
             self._channel.close()
 
     async def send(self, request: bytes, counter: Counter) -> tuple[int, dict[str, str]]:
-        """Sends a request; returns status and headers of its answer."""
+        """Sends a request; returns the response's status and headers."""
         if self._channel is None:
             raise ConnectionError("closed before the request")
         self.busy, data = True, b""
@@ -106,7 +109,7 @@ class _ChannelHttpConnection(ChannelSession):
                 return
 
     async def read_response(self, status: int, headers: dict[str, str], counter: Counter) -> EngineResponse:
-        """Reads the rest of an answer. Raises the engine's refusal."""
+        """Reads the rest of a response. Raises ``BackendError`` for an error status."""
         parts: list[bytes] = []
         if status not in (204, 304):
             await self.read_body(headers, parts.append, counter)
@@ -126,7 +129,7 @@ class _ChannelHttpConnection(ChannelSession):
 
 
 class DirectClient:
-    """Connections to one socket of a machine, kept between requests."""
+    """Pool of keep-alive HTTP connections to one remote socket."""
 
     def __init__(self, link: SshLink, path: str) -> None:
         self._link, self._path = link, path
@@ -135,11 +138,11 @@ class DirectClient:
         self._closed = False
 
     async def probe(self) -> None:
-        """Opens a connection, which the first request takes. Raises as ``open_unix`` does."""
+        """Opens a connection for the first request to use. Raises the same errors as ``open_unix``."""
         self._release(await self._open())
 
     async def get(self, request: bytes, what: str, limit: float, counter: Counter) -> EngineResponse:
-        """Sends a request and reads its whole answer within ``limit`` seconds. Raises ``BackendError``."""
+        """Sends a request and reads the complete response within ``limit`` seconds. Raises ``BackendError``."""
         async with _request_timeout(what, limit, counter), self._gate:
             connection = await self._acquire()
             try:
@@ -150,8 +153,10 @@ class DirectClient:
     async def follow(
         self, request: bytes, what: str, limit: float, counter: Counter, on_data: Callable[[bytes], object]
     ) -> asyncio.Task[None]:
-        """Opens an endless answer, whose header must arrive within ``limit`` seconds; returns the task that gives its
-        pieces to ``take``. Raises ``BackendError``."""
+        """Opens a streaming response, whose headers must arrive within ``limit`` seconds.
+
+        Returns the task that passes its data to ``on_data``. Raises ``BackendError``.
+        """
         async with _request_timeout(what, limit, counter):
             connection = await self._acquire()
             try:
@@ -168,7 +173,7 @@ class DirectClient:
         return reading
 
     def close(self) -> None:
-        """Closes idle connections, and the others after their answers."""
+        """Closes idle connections now, and busy ones after their responses."""
         self._closed = True
         while self._idle:
             self._idle.pop().close()
@@ -178,7 +183,7 @@ class DirectClient:
             if not (connection := self._idle.pop()).ended:
                 return connection
         if self._closed or not self._link.is_connected:
-            raise ConnectionError("no SSH connection")  # the transport brings it back, and has the reason
+            raise ConnectionError("no SSH connection")  # the transport reconnects, and knows the reason
         opening = asyncio.create_task(self._open())
         try:
             return await asyncio.shield(opening)
@@ -199,14 +204,14 @@ class DirectClient:
 
 
 def _abandon(opening: asyncio.Task[_ChannelHttpConnection]) -> None:
-    """Closes a channel that nobody waits for any more; cancelled halfway, it would stay open for ever."""
+    """Closes a channel that is no longer awaited. Cancelling it while it opens would leave it open forever."""
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()
 
 
 @contextlib.asynccontextmanager
 async def _request_timeout(what: str, limit: float, counter: Counter) -> AsyncIterator[None]:
-    """Limits the time, not counting that in which answers arrive, and puts errors into words."""
+    """Applies a timeout that excludes transfer time, and translates errors into ``BackendError``."""
     import asyncssh
 
     try:

@@ -1,5 +1,7 @@
-"""Way to a machine's engine over its SSH connection: its socket forwarded, or a command that speaks for it. A server
-refuses a forward for many reasons and names none, so the command's error gives the reason."""
+"""Finds how to reach a machine's engine over SSH: through its forwarded socket, or through a remote command.
+
+A server never says why it refuses a forward, so the reason comes from the command's error.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +19,9 @@ from backends.ssh.shell import Collector, run, run_collecting
 
 _PING = b"GET /_ping HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
 _TIMEOUT = 15.0
-#: Script for any shell that prints the user, the docker command's endpoint and the socket's owner. The docker command
-#: takes a moment, and runs only where something may have chosen an endpoint; ``?`` means that it failed, which it
-#: explains best itself.
+#: Portable shell script that prints the user, the docker CLI's endpoint and the socket's owner. The docker CLI is slow
+#: to start, so it runs only if an endpoint may be configured; ``?`` means that it failed, and its own error is the best
+#: explanation.
 _FACTS = (
     'id -un; id -Gn; echo "$DOCKER_HOST"; '
     'if [ -n "$DOCKER_HOST$DOCKER_CONTEXT$DOCKER_TLS$DOCKER_TLS_VERIFY" ] || '
@@ -32,14 +34,16 @@ _FACTS = (
 
 @dataclass(frozen=True, slots=True)
 class EngineAccess:
-    """Working way to an engine: either ``socket`` (forwarded) or ``command`` (speaks HTTP on its standard streams)."""
+    """A working route to an engine: either a forwarded ``socket``, or a ``command`` that speaks HTTP on stdin and
+    stdout.
+    """
 
     how: str
     """``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``."""
     socket: str = ""
     command: str = ""
     note: str = ""
-    """Reason in words why it is not the plain one; empty where it is."""
+    """Explains why the default socket is not used; empty if it is."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,19 +51,24 @@ class _Facts:
     user: str = ""
     groups: tuple[str, ...] = ()
     engine: str = ""
-    """Endpoint of the docker command there: ``unix:///run/docker.sock``; empty without a choice, or without the
-    command."""
+    """Endpoint of the remote docker CLI, e.g.
+
+    ``unix:///run/docker.sock``; empty if none is configured or the CLI is missing.
+    """
     owner: str = ""
 
 
 def facts_command(socket: str) -> str:
-    """Returns the command line that asks for the facts; its answer has five lines."""
+    """Returns the command line that gathers the facts; it prints five lines."""
     return f"sh -c {shlex.quote(_FACTS)} {shlex.quote(socket)}"
 
 
 class EngineAccessFinder:
-    """Search for the way to one engine. ``sudo`` permits trying ``sudo -n``; ``chosen`` leaves the choice of the engine
-    to the docker command there, as for ``docker -H ssh://``, not only where the usual socket is closed."""
+    """Finds the route to one engine.
+
+    ``sudo`` permits trying ``sudo -n``. With ``use_remote_context``, the remote docker CLI always chooses the engine,
+    as with ``docker -H ssh://``, not only if the default socket cannot be opened.
+    """
 
     def __init__(
         self, link: SshLink, *, socket: str = "", sudo: bool = False, use_remote_context: bool = False
@@ -72,8 +81,10 @@ class EngineAccessFinder:
         """Connections to the socket that was found; the caller closes them."""
 
     async def find(self) -> EngineAccess:
-        """Returns the first way that works. Raises ``PermissionRefused`` or ``Unreachable`` with the error of the
-        engine's side, else of the connection."""
+        """Returns the first route that works.
+
+        Raises ``PermissionRefused`` or ``Unreachable`` with the remote error, or else the connection's.
+        """
         self._started = asyncio.get_running_loop().time()
         if not self._use_remote_context and await self._try_forward(self._socket):
             return EngineAccess("ssh", socket=self._socket)
@@ -113,7 +124,7 @@ class EngineAccessFinder:
         return True
 
     async def _try_command(self, name: str, command: str) -> str | None:
-        """Returns ``None`` if an engine answers through the command, else the error output."""
+        """Returns ``None`` if an engine responds through the command, else the error output."""
         collector = Collector(until=b"\r\n\r\n")
         await run_collecting(self._link, command, collector, stdin=_PING, limit=_TIMEOUT, end_input=False)
         if collector.stdout.startswith(b"HTTP/1."):
@@ -131,7 +142,7 @@ class EngineAccessFinder:
         try:
             done = await run(self._link, facts_command(self._socket), limit=_TIMEOUT, cap=8192)
         except Unreachable:
-            return _Facts()  # no commands there: dial-stdio will report it
+            return _Facts()  # commands are not allowed: dial-stdio will report it
         lines = done.stdout.decode("utf-8", "replace").splitlines()
         if len(lines) < 5:
             return _Facts()

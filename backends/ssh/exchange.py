@@ -1,8 +1,8 @@
-"""State of a kept-alive HTTP connection, from its bytes alone: idle between two exchanges, or not.
+"""Tracks whether a keep-alive HTTP connection is idle, from its bytes alone.
 
-Every connection that speaks through a command holds a session of the server, even while it only waits for its next
-request. Where sessions are short, an idle one is closed for the sake of another (RFC 9112, 9.3.1 lets either side do
-so), and its client opens a new one when it needs it.
+Every connection that goes through a remote command holds an SSH session, even between requests. When sessions run
+short, an idle connection is closed to make room for another (RFC 9112, 9.3.1 allows either side to), and its client
+reconnects when needed.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from backends.ssh.sessions import Use
 _MAX_LINE_BYTES = 16 * 1024
 _FOLLOWS = re.compile(rb"(^|&)follow=(1|true)\b", re.IGNORECASE)
 _ONCE = re.compile(rb"(^|&)stream=(0|false)\b", re.IGNORECASE)
-#: Path endings of lasting requests: they end when the client or the work does.
+#: Path suffixes of long-lived requests, which end only when the client or the work does.
 _LONG_LIVED = (
     b"/attach",
     b"/attach/ws",
@@ -30,8 +30,10 @@ _LONG_LIVED = (
 
 
 def classify_request(data: bytes) -> Use | None:
-    """Classifies the request that begins with ``data``; returns ``None`` until its first line is complete. Anything but
-    a request may last."""
+    """Classifies the request that starts with ``data``; returns ``None`` until its first line is complete.
+
+    Anything that is not an HTTP request counts as long-lived.
+    """
     line, end, _ = data.partition(b"\r\n")
     if not end:
         return None if len(line) < _MAX_LINE_BYTES and line[:1].isalpha() else Use.LONG
@@ -53,8 +55,10 @@ _MAX_HEAD_BYTES = 64 * 1024
 
 
 class Exchange:
-    """Observer of both directions. ``idle`` after a complete answer; a connection that is no plain HTTP is never idle
-    again."""
+    """Observes both directions of a connection.
+
+    It is ``idle`` after a complete response, and never again once it stops being plain HTTP.
+    """
 
     def __init__(self) -> None:
         self.idle = False
@@ -65,11 +69,11 @@ class Exchange:
         self._raw = False
 
     def sent(self) -> None:
-        """Notes bytes of the client: a request has begun, or goes on."""
+        """Records that the client sent bytes: a request has started or continues."""
         self.idle = False
 
     def received(self, data: bytes) -> bool:
-        """Notes bytes of the other side; returns whether they complete the answer."""
+        """Records bytes from the server; returns whether they complete the response."""
         if self._raw:
             return False
         if self._left is None and self._chunks is None:
@@ -85,7 +89,7 @@ class Exchange:
         return self._body(data)
 
     def _parse_head(self, head: bytes) -> bool:
-        """Parses the head of an answer; returns whether its end can be known."""
+        """Parses the response head; returns whether the end of the body can be determined."""
         lines = head.split(b"\r\n")
         status = lines[0].split(b" ", 2)
         parts = (line.partition(b":") for line in lines[1:])

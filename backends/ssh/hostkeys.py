@@ -1,11 +1,11 @@
-"""Host keys, checked as strictly as OpenSSH does with ``StrictHostKeyChecking yes``, and remembered where it looks.
+"""Verifies host keys as strictly as OpenSSH with ``StrictHostKeyChecking yes``, and saves them to its known_hosts.
 
-The format of known_hosts is that of sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT". Lines are matched here rather than by
-asyncssh because errors must name the file and line of the old key, because one malformed line must not take all the
-others with it, and because only matching lines are worth parsing a key for.
+The format is that of sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT". Lines are matched here rather than by asyncssh because
+errors must name the file and line of the old key, one malformed line must not invalidate the others, and only the keys
+of matching lines need parsing.
 
-Unreadable entries never make a check weaker: a known key that cannot be read counts as different from the shown one,
-and a revoked one that cannot be read may be any.
+Unreadable entries never weaken a check: an unreadable known key counts as different from the server's key, and an
+unreadable revoked key could be any key.
 """
 
 from __future__ import annotations
@@ -56,9 +56,11 @@ class HostKeyEntry:
 
 @dataclass(frozen=True, slots=True)
 class Trust:
-    """Known keys of one host. ``own`` are the lines that name its port where that is not 22, as only those can prove a
-    change, with ``None`` for a key that cannot be read; ``unread`` are the files that could not be read, with the
-    reason."""
+    """Known keys of one host.
+
+    ``own`` are the lines for exactly this host, including its port if that is not 22, since only they can prove a
+    change; an unreadable key is ``None``. ``unread`` lists the unreadable files, with the reason.
+    """
 
     keys: tuple[SSHKey, ...]
     authorities: tuple[SSHKey, ...]
@@ -67,8 +69,11 @@ class Trust:
     unread: tuple[str, ...] = ()
 
     def algorithms(self, configured: Sequence[str]) -> list[str]:
-        """Returns the host key algorithms to offer. Known types come first, so that a host with several keys shows the
-        known one; the others follow, so that a changed type is seen as a change and not as a failure."""
+        """Returns the host key algorithms to offer.
+
+        Known types come first, so that a host with several keys presents the known one. The others follow, so that a
+        changed type is reported as a key change rather than a negotiation failure.
+        """
         from asyncssh.public_key import get_default_certificate_algs, get_default_public_key_algs
 
         certificates = [name.decode() for name in get_default_certificate_algs()]
@@ -83,7 +88,7 @@ class Trust:
 
 
 class _File:
-    """Lines of a known_hosts file, sorted so that hundreds of hosts need not each be matched with all of them."""
+    """Lines of a known_hosts file, indexed so that each of hundreds of hosts is not matched against every line."""
 
     def __init__(self, entries: Iterable[HostKeyEntry] = ()) -> None:
         self.entries = tuple(entries)
@@ -100,7 +105,7 @@ class _File:
                     self._plain.setdefault(name, []).append(entry)
 
     def candidates(self, host: str) -> list[HostKeyEntry]:
-        """Returns all lines that may concern a host, in their order."""
+        """Returns all lines that may match a host, in file order."""
         name = host.lower().encode()
         hashed = [entry for is_match, entry in self._hashed if is_match(name)]
         return sorted([*self._plain.get(host.lower(), ()), *hashed, *self._others], key=lambda entry: entry.line)
@@ -113,8 +118,11 @@ class KnownHosts:
         self._files: dict[str, tuple[tuple[int, int], _File]] = {}
 
     def trust(self, target: SshTarget) -> Trust:
-        """Returns the known keys of a target. Raises ``HostKeyRefused`` where the revoked keys are unknown, as OpenSSH
-        refuses every host then, and ``Unreachable`` for an unknown host if a file cannot be read."""
+        """Returns the known keys of a target.
+
+        Raises ``HostKeyRefused`` if the revoked keys cannot be read, since OpenSSH then rejects every host. Raises
+        ``Unreachable`` if the host is unknown and a known_hosts file is unreadable.
+        """
         keys: list[SSHKey] = []
         authorities: list[SSHKey] = []
         revoked: list[SSHKey] = list(_revoked(target))
@@ -132,7 +140,7 @@ class KnownHosts:
             if keys or authorities or own:
                 break
         else:
-            if unread:  # no connection is made, as no key could be trusted; another name of the machine may do
+            if unread:  # no key could be trusted, so do not connect; another name of the machine may work
                 raise Unreachable(_cannot_verify_message(target, unread), hint=_UNREADABLE_HINT)
         return Trust(tuple(keys), tuple(authorities), tuple(revoked), tuple(own), tuple(unread))
 
@@ -196,7 +204,7 @@ class KnownHosts:
                     yield entry
 
     def _known_as(self, target: SshTarget, server_key: SSHKey) -> tuple[str, ...]:
-        """Finds other hosts with the same key, as far as their names are not hashed."""
+        """Finds other known_hosts entries with the same key."""
         data = server_key.export_public_key("openssh").decode().split()[1]
         other_names: dict[str, None] = {}
         for path in (*target.known_hosts, *target.system_known_hosts):
@@ -208,8 +216,7 @@ class KnownHosts:
         return tuple(other_names)[:_MAX_KNOWN_AS]
 
     def _file(self, path: str) -> _File:
-        """Reads the lines of a file; none if it does not exist, as for OpenSSH. Raises ``OSError`` for an unreadable
-        one."""
+        """Reads a file; a missing file counts as empty, as in OpenSSH. Raises ``OSError`` if it is unreadable."""
         try:
             status = os.stat(path)
         except (FileNotFoundError, NotADirectoryError):
@@ -272,8 +279,10 @@ def _entries(path: str, data: bytes) -> Iterator[HostKeyEntry]:
 
 
 def _lines(data: bytes) -> Iterator[tuple[int, list[str]]]:
-    """Yields number and words of each line with an entry. Editors leave byte-order marks, any line end and comments in
-    any encoding; a power cut leaves zeros, and UTF-16 has one beside each letter."""
+    """Yields the line number and fields of each entry.
+
+    Tolerates byte-order marks, any line ending, comments in any encoding, and NUL bytes (from a power cut, or UTF-16).
+    """
     for mark in _BOMS:
         data = data.removeprefix(mark)
     for number, line in enumerate(data.replace(b"\0", b"").splitlines(), 1):
@@ -294,7 +303,9 @@ def _parse_key(text: str) -> SSHKey | None:
 
 
 def _is_unsupported_type(text: str) -> bool:
-    """Tells whether it is a complete key of a type that asyncssh does not know: no host can show it here."""
+    """Returns whether ``text`` is a complete key of a type that asyncssh does not support, which no host can present
+    here.
+    """
     from asyncssh.public_key import get_certificate_algs, get_public_key_algs
 
     name, _, data = text.encode().partition(b" ")
@@ -346,7 +357,7 @@ _WILD = re.compile(r"[*?!]")
 
 
 def matches(names: str, host: str) -> bool:
-    """Tells whether the first field of a known_hosts line matches ``host`` (``name`` or ``[name]:port``)."""
+    """Returns whether the first field of a known_hosts line matches ``host`` (``name`` or ``[name]:port``)."""
     host = host.lower()
     if names.startswith("|"):
         return _hash_matches(names, host)
@@ -369,7 +380,7 @@ def _pattern(text: str) -> re.Pattern[str]:
 
 
 def is_malformed_hash(names: str) -> bool:
-    """Tells whether it is a hashed name that cannot be read, and so may be any."""
+    """Returns whether ``names`` is an unreadable hashed name, which could be any host."""
     return names.startswith("|") and _split_hash(names) is None
 
 
@@ -379,7 +390,7 @@ def _hash_matches(names: str, host: str) -> bool:
 
 
 def _hash_test(salt: bytes, digest: bytes) -> Callable[[bytes], bool]:
-    """Returns a test for the name behind a hash, with the salt taken in once for all names."""
+    """Returns a predicate that checks names against a hash; the salt is processed only once."""
     salted = hmac.new(salt, digestmod=hashlib.sha1)
 
     def is_match(name: bytes) -> bool:

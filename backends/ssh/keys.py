@@ -1,7 +1,7 @@
-"""Private keys of this machine and of an agent, each offered before anybody is asked for its passphrase.
+"""Local and agent private keys, each offered to the server before prompting for its passphrase.
 
-A server sees the public half first and tells whether it would accept it; only then is a passphrase worth asking for.
-OpenSSH's key files hold the public half in the clear (PROTOCOL.key), others have it in a ``.pub`` beside them.
+The server sees the public key first and reports whether it would accept it; only then is the passphrase needed. OpenSSH
+key files contain the public key unencrypted (PROTOCOL.key); other formats have a ``.pub`` file next to them.
 """
 
 from __future__ import annotations
@@ -25,15 +25,17 @@ if TYPE_CHECKING:
     from asyncssh import SSHCertificate, SSHKey, SSHKeyPair
 
 _MAGIC = b"openssh-key-v1\0"
-#: Maximum size of a key file: a private key is some kilobytes.
+#: Maximum size of a key file; a private key is a few kilobytes.
 _MAX_KEY_BYTES = 256 * 1024
 
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Key file, as far as it can be read without a passphrase. ``private`` is ``None`` for an encrypted one, or for a
-    file with a public key only, whose private half an agent may have. ``barred`` is the reason why the private half is
-    not used, by ssh neither; mostly empty."""
+    """The parts of a key file that can be read without a passphrase.
+
+    ``private`` is ``None`` if the key is encrypted, or if the file has only a public key, whose private key an agent
+    may hold. ``skip_reason`` explains why the private key is not used, by ssh either; it is usually empty.
+    """
 
     path: str
     public: SSHKey | None
@@ -71,11 +73,11 @@ class KeyRing:
         return identity.private or self._unlocked.get((identity.path, identity.data))
 
     def declined(self, identity: Identity) -> bool:
-        """Tells whether the user declined to give its passphrase."""
+        """Returns whether the user declined to enter the key's passphrase."""
         return self._answers.declined((QuestionKind.PASSPHRASE, identity.path))
 
     async def unlock(self, identity: Identity, target: SshTarget) -> SSHKey | None:
-        """Returns the private key, after asking for the passphrase until it is right; ``None`` if the user declines."""
+        """Returns the private key, prompting until the passphrase is correct; ``None`` if the user declines."""
         async with self._locks.setdefault(identity.path, asyncio.Lock()):
             problem = ""
             while self.unlocked(identity) is None:
@@ -141,7 +143,7 @@ def _load_identity(path: str) -> Identity | None:
 
 
 def _permissions_warning(path: str, status: os.stat_result) -> str:
-    """Returns a warning if others may access our key, as ``sshkey_perm_ok`` of OpenSSH; other owners' files pass."""
+    """Returns a warning if others can access the key, like OpenSSH's ``sshkey_perm_ok``. Files of other owners pass."""
     if status.st_uid != os.getuid() or not status.st_mode & 0o077:
         return ""
     mode = stat.S_IMODE(status.st_mode)
@@ -151,7 +153,7 @@ def _permissions_warning(path: str, status: os.stat_result) -> str:
 
 
 def _certificates(path: str, data: bytes) -> tuple[SSHCertificate, ...]:
-    """Returns the certificates: the file itself may be one (``CertificateFile``), or have one beside it."""
+    """Loads a key's certificates: the file itself (``CertificateFile``), or the ``-cert.pub`` next to it."""
     import asyncssh
 
     try:
@@ -212,7 +214,7 @@ def _string(data: bytes) -> tuple[bytes, bytes]:
 
 
 def _decrypt(data: bytes, passphrase: str) -> SSHKey | None:
-    """Decrypts a key. Takes some tenths of a second: the key derivation is slow on purpose."""
+    """Decrypts a key. Takes a few tenths of a second, since key derivation is deliberately slow."""
     import asyncssh
 
     try:
@@ -232,7 +234,7 @@ Sign = Callable[[bytes, bytes], Awaitable[bytes]]
 
 
 def offer(public: SSHKey, certificate: SSHCertificate | None, sign: Sign) -> SSHKeyPair:
-    """Creates a pair that is offered by its public half, and signs when the server would accept it."""
+    """Creates a key pair that is offered by its public key, and signs only once the server would accept it."""
     return _pair_class()(public, certificate, sign)
 
 

@@ -1,4 +1,4 @@
-"""asyncssh, imported when the first SSH endpoint is used: it costs 140 to 200 ms, and most sessions need none."""
+"""Imports asyncssh on first use of an SSH endpoint: that takes 140 to 200 ms, and most sessions do not need it."""
 
 from __future__ import annotations
 
@@ -10,25 +10,31 @@ from typing import Any
 
 
 async def load() -> None:
-    """Imports asyncssh on a thread, so that the screen goes on meanwhile. Afterwards functions import it themselves at
-    no cost; at the head of a module it may only be imported under ``TYPE_CHECKING``."""
+    """Imports asyncssh on a thread, so that the UI stays responsive.
+
+    Afterwards, functions can import it locally at no cost. At module level it may only be imported under
+    ``TYPE_CHECKING``.
+    """
     if not _import_future().done():
         await asyncio.shield(asyncio.wrap_future(_import_future()))
-    _import_future().result()  # raises its error, also for those who did not wait
+    _import_future().result()  # re-raises an import error, also for callers that did not wait
     silence_loggers()
 
 
 @functools.cache
 def _import_future() -> Future[None]:
-    """One import for all who wait. ``sys.modules`` does not tell its end: a module is there from its first line on."""
+    """Returns the one import shared by all callers.
+
+    ``sys.modules`` cannot show completion: a module is listed as soon as it starts executing.
+    """
     return ThreadPoolExecutor(1).submit(_import_and_patch)
 
 
 def _import_and_patch() -> None:
-    """Imports asyncssh, and turns off for the whole process two things that it does for each packet.
+    """Imports asyncssh and disables, process-wide, two things that it does for each packet.
 
-    It words a line for its packet log, which we never switch on. And it sends an empty packet first, which guards
-    ciphers in CBC mode (RFC 4251, 9.3.1) and is kept for those; OpenSSH sends none.
+    It formats a line for its packet log, which is never enabled here. It also sends an empty packet first, which
+    protects CBC ciphers (RFC 4251, 9.3.1) and is kept only for those; OpenSSH sends none.
     """
     from asyncssh.connection import SSHConnection
     from asyncssh.constants import MSG_IGNORE
@@ -47,8 +53,8 @@ def _import_and_patch() -> None:
 def silence_loggers() -> None:
     """Keeps asyncssh and asyncio from writing to the terminal if logging is not configured.
 
-    At the end of a cut connection asyncio logs ``socket.send() raised exception.``; without any handler Python writes
-    that to stderr, over the screen.
+    When a connection breaks, asyncio logs ``socket.send() raised exception.``; without a handler, Python writes that to
+    stderr, over the UI.
     """
     for name in ("asyncssh", "asyncio"):
         logger = logging.getLogger(name)

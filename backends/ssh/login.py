@@ -1,8 +1,8 @@
-"""Client object of one login, through which asyncssh gets keys, the agent's signatures and earlier answers of the user.
+"""The asyncssh client of one login: supplies keys, agent signatures and the user's cached answers.
 
-Nobody is asked while a connection waits, since servers drop a login that takes longer than two minutes, and newer ones
-punish it. A missing answer ends the attempt with ``Wanted``; the question waits without a connection, and the next
-attempt finds the answer. Only the server's own prompts are asked at once, for a while.
+The user is not prompted while a connection is open, since servers drop a login after two minutes and newer ones
+penalize it. A missing answer ends the attempt with ``InputRequired``; the prompt stays open without a connection, and
+the next attempt uses the answer. Only the server's own prompts are shown immediately, with a timeout.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from backends.ssh.target import SshTarget
 if TYPE_CHECKING:
     from asyncssh import SSHClientConnection, SSHKey, SSHKeyPair
 
-#: Seconds that a prompt of the server is waited for while the connection is open (LoginGraceTime is 120).
+#: Seconds to wait for the answer to a server prompt while the connection is open (LoginGraceTime is 120).
 PROMPT_TIMEOUT = 90.0
 
-#: Words in prompts for one-time codes, which are never kept: ``One-time password (OATH) for ops:``.
+#: Matches prompts for one-time codes, which are never cached: ``One-time password (OATH) for ops:``.
 _CODE = re.compile(r"one.?time|otp|oath|token|code|verif", re.IGNORECASE)
 
 Pause = Callable[[], AbstractAsyncContextManager[None]]
@@ -36,8 +36,9 @@ class Login:
     def __init__(
         self, target: SshTarget, answers: Answers, keyring: KeyRing, pause: Pause, on_start: Callable[[], None]
     ) -> None:
-        """``pause`` stops the clock of the attempt while the user types; ``begins`` is called when the server starts
-        the login."""
+        """``pause`` suspends the attempt's timeout while the user types; ``on_start`` is called when the server starts
+        the login.
+        """
         self._target, self._answers = target, answers
         self._pause, self._on_start = pause, on_start
         self._connection: SSHClientConnection | None = None
@@ -47,9 +48,10 @@ class Login:
         self._kbdint_tried = False
         self._prompt_future: asyncio.Future[str | None] | None = None
         self.pending: InputRequired | None = None
-        """Question that was open when the connection ended; the next attempt takes it over and sets it to ``None``."""
+        """Prompt that was open when the connection ended; the next attempt takes it over and resets this to
+        ``None``.
+        """
         self.untrusted_key: SSHKey | None = None
-        """Host key that was not trusted."""
         self.server = ""
         """Software version of the server with that key."""
         self.on_end: Callable[[], None] | None = None
@@ -65,11 +67,9 @@ class Login:
     # -- called by asyncssh -----------------------------------------------------------------------------
 
     def connection_made(self, conn: SSHClientConnection) -> None:
-        """Notes that the TCP connection is established."""
         self._connection = conn
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Notes that the connection has ended."""
         if self.on_end is not None:
             self.on_end()
         if self.on_lost is not None:
@@ -79,7 +79,7 @@ class Login:
         """Ignores debug messages."""
 
     def validate_host_public_key(self, host: str, addr: str, port: int, key: SSHKey) -> bool:
-        """Called for untrusted keys. A plain function on purpose: a coroutine would be true, and every key accepted."""
+        """Called for untrusted keys. Must not be async: a coroutine is truthy, so every key would be accepted."""
         self.untrusted_key = key
         if self._connection is not None:
             self.server = str(self._connection.get_extra_info("server_version") or "")
@@ -90,13 +90,12 @@ class Login:
         return False
 
     def auth_banner_received(self, msg: str, lang: str) -> None:
-        """Ignores the banner, which is for users at a terminal."""
+        """Ignores the banner, which is meant for interactive logins."""
 
     def begin_auth(self, username: str) -> None:
         """Never called on clients; part of the interface."""
 
     def auth_completed(self) -> None:
-        """Notes the successful login."""
         self.phase = "open"
         if not self.record.used:
             self.record.used = "no login"
@@ -110,7 +109,7 @@ class Login:
         return await self._offers.pairs() or None
 
     async def password_auth_requested(self) -> str | None:
-        """Returns the password, once: a refused one is not sent again."""
+        """Returns the password, only once: a rejected password is not sent again."""
         self._record_method("password")
         if "password" not in self._target.methods:
             return None
@@ -134,19 +133,19 @@ class Login:
         self._record_method("keyboard-interactive")
         if "keyboard-interactive" not in self._target.methods or self._kbdint_tried:
             return None
-        # Once only: a server without anything to prompt for refuses at once, and counts each attempt as a failed login.
+        # Only once: a server with nothing to prompt for fails immediately, and counts each try as a failed login.
         self._kbdint_tried = True
         return ""
 
     async def kbdint_challenge_received(
         self, name: str, instructions: str, lang: str, prompts: list[tuple[str, bool]]
     ) -> list[str] | None:
-        """Answers the server's prompts; ``None`` gives up. A challenge without prompts wants ``[]``."""
+        """Answers the server's prompts; ``None`` gives up. A challenge without prompts expects ``[]``."""
         answers: list[str] = []
         for prompt, echo in prompts:
             hidden = not echo and "password" in prompt.lower() and not _CODE.search(prompt)
             if hidden and self._password_sent:
-                return None  # the answer was refused: else the server would ask for something new
+                return None  # the password was rejected, or the server would prompt for something else
             if hidden and not self._password_tried:
                 answer = await self._password(prompt)
             else:
@@ -166,7 +165,7 @@ class Login:
         self._offers.close()
 
     def on_rejected(self) -> None:
-        """Forgets the password that was sent, since the server has refused."""
+        """Forgets the password that the server rejected."""
         if self._password_tried:
             self._answers.drop((QuestionKind.PASSWORD, str(self._target)))
 
@@ -209,7 +208,7 @@ class Login:
             self.record.withheld.append(f"What {self._target} asks for was not given.")
             return None
         answer_future = asyncio.ensure_future(self._answers.get(question))
-        # If the server hangs up meanwhile, the question goes on without a connection, and the next one has the answer.
+        # If the server disconnects in the meantime, the prompt stays open and the next attempt uses the answer.
         self.pending = InputRequired(f"what {self._target} asks for", lambda: answer_future)
         self._prompt_future = answer_future
         async with self._pause():

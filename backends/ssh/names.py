@@ -1,8 +1,8 @@
-"""Validation of host names, user names and ports from outside.
+"""Validates untrusted host names, user names and ports.
 
-Names come from the swarm, where every node chooses its own: one that begins with a dash would be an option of ``ssh``,
-one with ``$(…)`` a command in somebody's ``ProxyCommand``. OpenSSH refuses such names since 9.6 (``valid_hostname`` and
-``valid_ruser`` of ssh.c); here they never get that far.
+Names come from the swarm, where every node chooses its own. A leading dash would make one an ``ssh`` option, and
+``$(…)`` would run a command in a ``ProxyCommand``. OpenSSH rejects such names since 9.6 (``valid_hostname`` and
+``valid_ruser`` in ssh.c); here they never get that far.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ _HOP = re.compile(r"(?:ssh://)?(?:(?P<user>.+)@)?(?:\[(?P<v6>[^\]]+)\]|(?P<host>
 
 
 def is_host(text: str) -> bool:
-    """Tells whether it may be a host name or an address (IPv6 without brackets)."""
+    """Returns whether ``text`` is a valid host name or IP address (IPv6 without brackets)."""
     if ":" in text:
         return is_address(text)
     return bool(_HOST.match(text))
 
 
 def is_address(text: str) -> bool:
-    """Tells whether it is an IP address; IPv6 ones may have a zone."""
+    """Returns whether ``text`` is an IP address; IPv6 may have a zone."""
     if "%" in text and not _ZONED.match(text):
         return False
     try:
@@ -37,13 +37,15 @@ def is_address(text: str) -> bool:
 
 
 def is_user(text: str) -> bool:
-    """Tells whether it may be a login name."""
+    """Returns whether ``text`` is a valid login name."""
     return bool(_USER.match(text))
 
 
 def reachable_address(text: str) -> str:
-    """Returns the host part of a node's reported address (``10.0.0.1``, ``10.0.0.1:2377``, ``[fd00::1]:2377``); empty
-    for one that other machines cannot reach: a manager may report ``0.0.0.0`` or ``127.0.0.1``."""
+    """Returns the host part of a node's reported address (``10.0.0.1``, ``10.0.0.1:2377``, ``[fd00::1]:2377``).
+
+    Empty if other machines cannot reach it: a manager may report ``0.0.0.0`` or ``127.0.0.1``.
+    """
     host = text.strip()
     if host.startswith("["):
         host = host[1:].partition("]")[0]
@@ -91,6 +93,6 @@ def parse_hops(text: str) -> tuple[SshHop, ...]:
 
 
 def format_address(host: str, port: int = 22, user: str = "") -> str:
-    """Writes ``user@host:port``, the port only where it is not 22, IPv6 in brackets then."""
+    """Formats ``user@host:port``. Port 22 is omitted; with a port, an IPv6 address is in brackets."""
     name = f"[{host}]:{port}" if port != 22 and ":" in host else f"{host}:{port}" if port != 22 else host
     return f"{user}@{name}" if user else name

@@ -1,5 +1,7 @@
-"""Public keys offered to a server: the agent's first, then those of files, each signed with only after the server would
-accept it."""
+"""Public keys to offer to a server: the agent's first, then key files.
+
+A key signs only once the server would accept it.
+"""
 
 from __future__ import annotations
 
@@ -20,28 +22,29 @@ _AGENT_TIMEOUT = 5.0
 
 
 class InputRequired(Exception):
-    """Raised if the login needs an answer first. ``settle`` waits for it and tells whether there is one."""
+    """Raised if the login needs user input before it can continue."""
 
     def __init__(self, what: str, wait_for_answer: Callable[[], Awaitable[object]]) -> None:
         super().__init__(what)
         self._wait_for_answer = wait_for_answer
 
     async def wait(self) -> bool:
-        """Waits until the question is answered or declined."""
+        """Waits until the prompt is answered or declined; returns whether it was answered."""
         return await self._wait_for_answer() is not None
 
 
 @dataclass
 class LoginRecord:
-    """Record of a login's attempts, for the user."""
+    """What a login tried, for reports and error messages."""
 
     used: str = ""
     """Last method that signed or was sent: ``agent key``, ``key ~/.ssh/id``, ``certificate``, ``password``."""
     tried: list[str] = field(default_factory=list)
     """Everything that was offered."""
     withheld: list[str] = field(default_factory=list)
-    """Methods that might have worked but were unavailable: a declined password, an agent that does not answer, a key
-    file that others may read, or we may not."""
+    """Why methods that might have worked were unavailable: a declined password, an unresponsive agent, a key file that
+    is unreadable or too permissive.
+    """
     locked: list[str] = field(default_factory=list)
     """Paths of keys whose passphrase was not given."""
 
@@ -52,8 +55,10 @@ class KeyOffers:
         self._agent: SSHAgentClient | None = None
 
     async def pairs(self) -> list[SSHKeyPair]:
-        """Returns all pairs, in the order in which they are offered. Raises ``Wanted`` for a key that cannot even be
-        offered without its passphrase."""
+        """Returns all key pairs in the order they are offered.
+
+        Raises ``InputRequired`` for a key that cannot even be offered without its passphrase.
+        """
         identities = await self._keyring.identities(self._target)
         pairs = await self._agent_pairs(identities)
         offered = {pair.key_public_data for pair in pairs}
@@ -69,7 +74,9 @@ class KeyOffers:
             self._agent = None
 
     async def _agent_pairs(self, identities: list[Identity]) -> list[SSHKeyPair]:
-        """Returns the agent's keys: those of our key files first, as a server gives up after a few."""
+        """Returns the agent's keys, those matching the configured key files first, since a server gives up after
+        a few.
+        """
         if not self._target.agent:
             return []
         import asyncssh
@@ -103,7 +110,7 @@ class KeyOffers:
         return pairs
 
     def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
-        """Records the key when the agent is asked to sign: the server has accepted it."""
+        """Makes the pair record ``label`` when it signs, which means that the server accepted the key."""
         sign = pair.sign_async  # type: ignore[attr-defined]
 
         async def sign_and_record(data: bytes) -> bytes:
@@ -131,7 +138,7 @@ class KeyOffers:
             if key is None:
                 raise self._passphrase_required(identity)
             self._record.used = f"key {identity.path}"
-            if algorithm == b"ssh-ed25519":  # quicker than the way to a thread; RSA and security keys are not
+            if algorithm == b"ssh-ed25519":  # faster than switching to a thread, unlike RSA and security keys
                 return bytes(key.sign(data, algorithm))
             return bytes(await asyncio.to_thread(key.sign, data, algorithm))
 

@@ -1,4 +1,4 @@
-"""SSH connections of a session: one for each login, opened on demand, shared, kept, and restored after a loss."""
+"""The session's SSH connections: one per login, opened on demand, shared, kept open, and reconnected after a loss."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ if TYPE_CHECKING:
     from backends.ssh.dial import Proxy
 
 
-#: Seconds between attempts after a loss; the last one repeats. With an attempt that takes 2.5 s at most, a link is back
-#: within 5 s of its return.
+#: Seconds between reconnect attempts; the last value repeats. Since an attempt takes at most 2.5 s, a restored link
+#: reconnects within 5 s.
 BACKOFF = (0.2, 1.0, 2.0)
 
 
 class SshLink:
-    """Shared connection to one target, from ``Pool.lease``. All methods belong to one event loop."""
+    """Shared connection to one target, from ``SshPool.lease``. All methods must be called from one event loop."""
 
     def __init__(self, target: SshTarget, pool: SshPool) -> None:
         self.target = target
@@ -56,21 +56,22 @@ class SshLink:
         """Addresses that the host's name resolved to."""
         self.report = LinkReport(target, since=time.time())
         self.abort_reason: Exception | None = None
-        """Reason why we ended the last connection ourselves: asyncssh does not pass it to the connection's channels."""
+        """Why the last connection was aborted locally; asyncssh does not pass this on to the channels."""
 
     # -- public -------------------------------------------------------------------------------------------
 
     @property
     def is_connected(self) -> bool:
-        """True while the connection is up."""
         return self._connection is not None
 
     async def connect(self, *, ask_host_key: bool = True) -> SSHClientConnection:
-        """Returns the connection, opened now if necessary; concurrent callers share the attempt. Waits as long as the
-        user takes to answer.
+        """Returns the connection, opening it if necessary.
 
-        Raises ``AuthRefused`` or ``HostKeyRefused``, again and without asking the server until ``Pool.allow``; else
-        ``Unreachable`` or ``TimedOut``. With ``ask_host_key`` the user is asked about an unknown key first.
+        Concurrent callers share the attempt, which waits as long as the user takes to answer prompts. With
+        ``ask_host_key``, the user is prompted about an unknown host key.
+
+        Raises ``Unreachable`` or ``TimedOut``. ``AuthRefused`` and ``HostKeyRefused`` are raised again, without
+        contacting the server, until ``SshPool.allow``.
         """
         while True:
             if self._closed:
@@ -87,7 +88,7 @@ class SshLink:
                     return await asyncio.shield(opening)
                 except asyncio.CancelledError:
                     if opening.cancelled() and not _cancelling():
-                        continue  # closed under us, which is no reason for us to end
+                        continue  # the attempt was cancelled, not this caller
                     raise
                 except HostKeyUnknown:
                     refusal = self._pool.refusals.get(self.target)
@@ -110,12 +111,12 @@ class SshLink:
 
     @property
     def received(self) -> int:
-        """Bytes received over the connection; 0 where that is not known."""
+        """Bytes received over the connection; 0 if unknown."""
         sock = self._connection.get_extra_info("socket") if self._connection is not None else None
         return dial.bytes_received(sock) if sock is not None else 0
 
     def check_alive(self) -> None:
-        """Ends the connection if the machine has been silent for too long, so that everything waiting on it fails."""
+        """Aborts the connection if nothing has been received for too long, so that everything waiting on it fails."""
         connection, login = self._connection, self._login
         if connection is None or login is None:
             return
@@ -126,7 +127,7 @@ class SshLink:
             connection.abort()
 
     def on_change(self, listener: Callable[[], None]) -> Callable[[], None]:
-        """Calls ``listener`` after each change of ``report``; returns a function that ends this."""
+        """Calls ``listener`` after each change of ``report``; returns a function that unsubscribes it."""
         self._listeners.append(listener)
         return lambda: self._listeners.remove(listener) if listener in self._listeners else None
 
@@ -154,7 +155,7 @@ class SshLink:
         async with contextlib.AsyncExitStack() as stack:
             tunnel = None
             if self.target.jump:
-                # Before the gate: attempts that wait for a hop must not keep it from being opened.
+                # Before the gate: attempts waiting for a jump host must not block it from connecting.
                 hop = await stack.enter_async_context(self._pool.lease(hop_target(self.target)))
                 try:
                     tunnel = await hop.connect()
@@ -198,7 +199,7 @@ class SshLink:
     def _on_open_done(self, task: asyncio.Task[SSHClientConnection]) -> None:
         self._opening = None
         if not task.cancelled():
-            task.exception()  # its waiters have it
+            task.exception()  # already raised to its waiters
 
     def _on_connected(self, connection: SSHClientConnection, attempt: Attempt) -> None:
         self._connection, self._login, self._proxy = connection, attempt.login, attempt.proxy
@@ -230,13 +231,13 @@ class SshLink:
         self._update_report(phase=phase, problem=error, steps=steps)
 
     async def _confirm_host_key(self, unknown: BackendError) -> None:
-        """Asks whether to trust the target's own unknown key; raises the error again if not."""
+        """Prompts whether to trust the target's own unknown key; re-raises the error if declined."""
         assert isinstance(unknown, HostKeyUnknown)
         self._update_report(phase=LinkPhase.ASKING, problem=unknown)
         try:
             trusted = await self._pool.host_key_prompter.ask(self.target, unknown, self.report.server)
         except Unreachable as error:
-            # The next attempts, which do not ask, still have the hint.
+            # Later attempts do not prompt, so keep the reason in the hint.
             unknown.hint = f"{error} {unknown.hint}"
             raise
         finally:
@@ -279,7 +280,7 @@ class SshLink:
         return self._pool.refusals.get(self.target) is not None
 
     async def _release_tunnel(self) -> None:
-        """Releases the hop of an ended connection, or ends its proxy command."""
+        """Releases the jump host of a closed connection, or ends its proxy command."""
         proxy, self._proxy = self._proxy, None
         if proxy is not None:
             await proxy.finish()
@@ -301,17 +302,17 @@ def _cancelling() -> bool:
     return task is not None and task.cancelling() > 0
 
 
-#: Maximum of connections being opened at once: a swarm of 300 nodes must not flood the machine that watches it.
+#: Maximum connections being opened at once, so that a 300-node swarm does not overload the local machine.
 MAX_CONCURRENT = 16
-#: Seconds between two checks for silent connections.
+#: Seconds between checks for dead connections.
 _CHECK_INTERVAL = 1.0
 
 
 class SshPool:
-    """Pool of one event loop. Importing it does not import asyncssh; the first connection does."""
+    """SSH connection pool for one event loop. asyncssh is not imported until the first connection."""
 
     def __init__(self, questions: Questions | None = None, *, max_concurrent: int = MAX_CONCURRENT) -> None:
-        """Without ``questions`` nobody is asked, and a login must work by itself."""
+        """Without ``questions``, the user is never prompted and logins must be non-interactive."""
         self.answers = Answers(questions)
         self.keyring = KeyRing(self.answers)
         self.known_hosts = KnownHosts()
@@ -334,7 +335,7 @@ class SshPool:
 
     @contextlib.asynccontextmanager
     async def lease(self, target: SshTarget) -> AsyncIterator[SshLink]:
-        """Provides the link of a target, not opened yet; the last lease closes it."""
+        """Provides a target's link without opening it. The link is closed when the last lease ends."""
         link = self._links.get(target)
         if link is None:
             link = self._links[target] = SshLink(target, self)
@@ -350,8 +351,10 @@ class SshPool:
                 self._notify()
 
     def allow(self, target: SshTarget | None = None) -> None:
-        """Permits new attempts at the user's request: for one target, its hops included, or for all. Declined questions
-        may be asked once more."""
+        """Permits new attempts at the user's request, for one target and its jump hosts or for all.
+
+        Declined prompts may be shown again.
+        """
         self.answers.allow()
         self.refusals.allow(target)
         for link_target, link in tuple(self._links.items()):
@@ -359,7 +362,7 @@ class SshPool:
                 link.allow_retry()
 
     def wake(self) -> None:
-        """Retries lost connections now, since the network seems to be back; refused ones stay."""
+        """Retries lost connections now, since the network seems to be back. Refused ones are not retried."""
         for link in tuple(self._links.values()):
             link.wake()
 
@@ -376,7 +379,7 @@ class SshPool:
             self.schedule_check()
 
     async def close(self) -> None:
-        """Ends all connections, within a few seconds whatever hangs."""
+        """Closes all connections within a few seconds, even if some hang."""
         if self._check_timer is not None:
             self._check_timer.cancel()
         links, self._links = tuple(self._links.values()), {}

@@ -1,4 +1,4 @@
-"""Failed SSH connections in words: one sentence and a hint."""
+"""Translates SSH failures into a message and a hint."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def describe_address(target: SshTarget) -> str:
 
 
 def no_algorithm(host: str, option: str, configured: Sequence[str]) -> Unreachable:
-    """Returns the error for a list of algorithms in SSH's configuration that leaves none to offer."""
+    """Returns the error for an algorithm list in the SSH config that leaves nothing to offer."""
     listed = ",".join(configured) or "the list is empty"
     certificates = any("-cert-" in name for name in configured)
     return Unreachable(
@@ -37,8 +37,11 @@ def no_algorithm(host: str, option: str, configured: Sequence[str]) -> Unreachab
 def explain(
     target: SshTarget, error: BaseException, login: Login | None, limit: float, proxy_stderr: str = ""
 ) -> BackendError:
-    """Translates the error that ended an attempt to connect. ``login`` is ``None`` before the TCP connection was
-    established; ``limit`` is its limit in seconds; ``said`` is the last line of a proxy command."""
+    """Translates the error that ended a connection attempt.
+
+    ``login`` is ``None`` if no TCP connection was established, ``limit`` is the timeout in seconds, and
+    ``proxy_stderr`` is the last line of a proxy command.
+    """
     import asyncssh
 
     if isinstance(error, BackendError):
@@ -122,7 +125,7 @@ def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRe
             f"The passphrase of {key} was not given; ssh-add {quoting.quote_path(key)} unlocks it where an agent runs."
         )
     if _TOO_MANY in original.lower():
-        # The server hung up before all keys were tried; the last one it saw is not known.
+        # The server disconnected before all keys were tried; which key it saw last is unknown.
         hints.append(
             "Servers end a login after a few tries (MaxAuthTries): a key in the mapping, or IdentityFile with"
             " IdentitiesOnly in ~/.ssh/config, has only the right one offered."

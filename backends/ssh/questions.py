@@ -1,7 +1,7 @@
-"""Questions for the user: passphrases, passwords, codes, and whether to trust a host key.
+"""Prompts for the user: passphrases, passwords, codes, and whether to trust a host key.
 
-One question for each key or host, however many connections wait for it. Answers are kept in memory until quit, so that
-a node comes back unaided; they are never logged and never written.
+There is one prompt per key or host, however many connections wait for it. Answers are cached in memory until quit, so
+that nodes reconnect without prompting; they are never logged or written to disk.
 """
 
 from __future__ import annotations
@@ -31,23 +31,23 @@ class QuestionKind(enum.StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Question:
-    """Question to the user; equal ``kind`` and ``what`` make it the same one."""
+    """A prompt for the user, identified by ``kind`` and ``what``."""
 
     kind: QuestionKind
     what: str
-    """Path of the key, or ``user@host:port``; the answer is kept under it."""
+    """Path of the key, or ``user@host:port``; the answer is cached under it."""
     wanted_by: str = ""
     """Login that first needed it: ``deploy@10.20.1.21``."""
     via: str = ""
-    """Hops before it."""
+    """Jump hosts."""
     prompt: str = ""
-    """Server's own words, hostile like all text from outside; empty where there are none."""
+    """The server's prompt text, which is untrusted; empty if there is none."""
     instruction: str = ""
     """Server's text above its prompts."""
     echo: bool = False
     """True if the typed text may be shown."""
     problem: str = ""
-    """Reason for asking at all, or once more, e.g. ``This passphrase does not open the key.``"""
+    """Why the user is being prompted, or prompted again, e.g. ``Wrong passphrase for this key.``"""
     fingerprint: str = ""
     """``SHA256:…`` of the host key."""
     algorithm: str = ""
@@ -66,18 +66,20 @@ class Question:
 
 
 class Questions(Protocol):
-    """User interface that can ask the user."""
+    """User interface that can prompt the user."""
 
     async def fetch(self, question: Question) -> str | None:
-        """Returns the answer, or ``None`` if the user declines. May take hours. Is cancelled when nobody wants the
-        answer any more. Must not log the answer."""
+        """Returns the answer, or ``None`` if the user declines.
+
+        May take hours, and is cancelled when the answer is no longer needed. Must not log the answer.
+        """
 
 
 class Answers:
     """All answers of a session, and its open questions."""
 
     def __init__(self, questions: Questions | None = None) -> None:
-        """Without ``questions`` every question is declined: a login must work by itself."""
+        """Without ``questions``, every prompt is declined: logins must be non-interactive."""
         self._questions = questions
         self._cache: dict[tuple[QuestionKind, str], str] = {}
         self._declined: set[tuple[QuestionKind, str]] = set()
@@ -94,11 +96,10 @@ class Answers:
         self._listeners.append(listener)
 
     def cached(self, key: tuple[QuestionKind, str]) -> str | None:
-        """Returns an earlier answer."""
         return self._cache.get(key)
 
     def store(self, key: tuple[QuestionKind, str], answer: str) -> None:
-        """Keeps an answer until quit or ``drop``."""
+        """Caches an answer until quit or ``drop``."""
         self._cache[key] = answer
 
     def drop(self, key: tuple[QuestionKind, str]) -> None:
@@ -106,7 +107,7 @@ class Answers:
         self._cache.pop(key, None)
 
     def declined(self, key: tuple[QuestionKind, str]) -> bool:
-        """Tells whether the user declined to answer; not asked again until ``allow``."""
+        """Returns whether the user declined this prompt; it is not shown again until ``allow``."""
         return key in self._declined
 
     def decline(self, key: tuple[QuestionKind, str]) -> None:
@@ -118,8 +119,10 @@ class Answers:
         self._declined.clear()
 
     async def get(self, question: Question) -> str | None:
-        """Returns the answer, kept or fresh; ``None`` if the user declined. Concurrent callers share one question; when
-        nobody waits for it any more it is withdrawn."""
+        """Returns the cached answer or prompts for one; ``None`` if the user declined.
+
+        Concurrent callers share one prompt, which is withdrawn when the last of them leaves.
+        """
         cached = self._cache.get(question.key)
         if cached is not None:
             return cached
@@ -137,7 +140,7 @@ class Answers:
             if entry.waiters == 0 and not entry.task.done():
                 entry.task.cancel()
                 if self._open.get(question.key) is entry:
-                    del self._open[question.key]  # at once: the next caller asks anew
+                    del self._open[question.key]  # remove it now, so that the next caller prompts again
             self._notify()
 
     async def _ask(self, question: Question) -> str | None:

@@ -13,14 +13,14 @@ from backends.ssh.target import SshTarget, hop_target
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """Refusal of one target; ``of_hop`` if a hop on the way refused, or was refused."""
+    """A rejected login or host key of one target; ``of_hop`` if it happened at a jump host."""
 
     error: AuthRefused | HostKeyRefused
     of_hop: bool = False
 
     @property
     def can_prompt(self) -> bool:
-        """True if the target's own key is unknown: the hop itself asks about a hop's."""
+        """True if the target's own key is unknown. A jump host's link prompts for its own key."""
         return isinstance(self.error, HostKeyUnknown) and not self.of_hop
 
 
@@ -63,16 +63,18 @@ class Refusals:
 
 
 class HostKeyPrompter:
-    """Questions about unknown host keys: one for each host and key, however many connections need it."""
+    """Prompts about unknown host keys, once per host and key, however many connections need it."""
 
     def __init__(self, answers: Answers, known_hosts: KnownHosts) -> None:
         self._answers, self._known_hosts = answers, known_hosts
         self._write_lock = asyncio.Lock()
 
     async def ask(self, target: SshTarget, unknown: HostKeyUnknown, server: str) -> bool:
-        """Asks the user; returns whether the key is known now. The connection is then made anew, and checked as
-        strictly as any. ``server`` is the machine's software version. Raises ``Unreachable`` where the key cannot be
-        stored."""
+        """Prompts the user; returns whether the key is now in known_hosts.
+
+        The caller then reconnects, with the usual strict check. ``server`` is the server's software version. Raises
+        ``Unreachable`` if the key cannot be saved.
+        """
         if target.batch:
             return False
         question = Question(
@@ -97,6 +99,6 @@ class HostKeyPrompter:
                 try:
                     await asyncio.to_thread(remember, target, unknown.key)
                 except Unreachable:
-                    self._answers.decline(question.key)  # the next attempt must not ask the same again
+                    self._answers.decline(question.key)  # the next attempt must not prompt again
                     raise
         return True

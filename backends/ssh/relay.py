@@ -1,6 +1,7 @@
-"""Private unix socket here whose connections are SSH channels: bytes go from one callback into the other.
+"""Private local unix socket whose connections are relayed over SSH channels.
 
-Through streams and tasks it is half as fast. Each side that cannot take more stops the other from reading.
+Bytes pass directly between protocol callbacks, which is twice as fast as streams and tasks. Back pressure on either
+side pauses reading on the other.
 """
 
 from __future__ import annotations
@@ -20,10 +21,10 @@ from backends.ssh.sessions import SessionSlot, Use
 if TYPE_CHECKING:
     from asyncssh.channel import SSHChannel
 
-#: Bytes that may wait for a local reader before the channel is stopped.
+#: Bytes buffered for a local reader before the channel is paused.
 _HIGH_WATER = 1024 * 1024
 _SOCKET_BUFFER = 512 * 1024
-#: Bytes that are kept of a command's stderr.
+#: Maximum bytes kept of a command's stderr.
 _MAX_STDERR_BYTES = 4096
 
 Opener = Callable[["Client"], Awaitable["SSHChannel[bytes]"]]
@@ -31,8 +32,11 @@ Opener = Callable[["Client"], Awaitable["SSHChannel[bytes]"]]
 
 
 class Client(asyncio.Protocol):
-    """Local connection with its channel. To asyncio it is the local end's protocol, to asyncssh the session of the
-    channel; the two have most names in common, so each direction has an object of its own."""
+    """A local connection and its channel.
+
+    This is the asyncio protocol of the local end. The asyncssh session of the channel is a separate object, ``remote``,
+    because the two interfaces share most method names.
+    """
 
     def __init__(self, relay: Relay) -> None:
         self._relay = relay
@@ -40,20 +44,23 @@ class Client(asyncio.Protocol):
         self.channel: SSHChannel[bytes] | None = None
         self.remote = _RemoteEnd(self)
         self.stderr = b""
-        """Stderr of the command on the other side."""
+        """Stderr of the remote command."""
         self.status: int | None = None
         """Exit code of the command, if it has ended by itself."""
         self.exchange: Exchange | None = None
-        """Set while the connection holds a session of the server, which it may have to give up when it is idle."""
+        """Set while the connection holds an SSH session, which it may have to release when idle."""
         self.use = Use.SHORT
-        """Use of such a session: known with the first request, before which none is opened."""
+        """Purpose of that session, determined from the first request; no session is opened before it."""
         self.slot: SessionSlot | None = None
         self._buffered = b""
         self._ended = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Accepts a client. Its first bytes are kept until there is a channel: Python reads them even if it is told not
-        to here, up to 3.11.2."""
+        """Accepts a client.
+
+        Its first bytes are buffered until there is a channel: up to 3.11.2, Python reads them even if reading is paused
+        here.
+        """
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
         transport.set_write_buffer_limits(high=_HIGH_WATER)
@@ -97,15 +104,19 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Counts its session as short from now on: it is idle, or ends soon, and takes no room from later streams,
-        though the server frees it only after a while."""
+        """Counts the session as short from now on.
+
+        It is idle or about to end, so it should not block new streams, although the server frees it only after a delay.
+        """
         if self.slot is not None:
             self.use = Use.SHORT
             self.slot.set_use(self.use)
 
     def _track_request(self, data: bytes) -> bool:
-        """Tracks requests over a session of the server: the first line of each shows how long it lasts. Returns whether
-        the bytes may be passed on now."""
+        """Classifies each request on an SSH session by its first line.
+
+        Returns whether the bytes may be forwarded now.
+        """
         assert self.exchange is not None
         if self.channel is not None:
             use = classify_request(data) if self.exchange.idle else self.use
@@ -125,12 +136,12 @@ class Client(asyncio.Protocol):
         return False
 
     def eof_received(self) -> bool:
-        """Notes that the local end sends no more, but may still read."""
+        """Handles EOF from the local end, which may still read."""
         if self.channel is not None:
             with contextlib.suppress(OSError):
                 self.channel.write_eof()
             if self.use is Use.SPARE:
-                self._mark_short()  # nobody reads a stream whose request they have ended
+                self._mark_short()  # a client that closes its request side no longer reads the stream
         elif (
             self.exchange is not None and self._buffered and self.transport is not None and self.transport.is_reading()
         ):
@@ -141,7 +152,7 @@ class Client(asyncio.Protocol):
         return self.exchange is None or self.channel is not None or bool(self._buffered)
 
     def pause_writing(self) -> None:
-        """Stops the channel, since the local end takes no more for now."""
+        """Pauses the channel while the local write buffer is full."""
         if self.channel is not None:
             self.channel.pause_reading()
 
@@ -151,7 +162,6 @@ class Client(asyncio.Protocol):
             self.channel.resume_reading()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Notes that the local end has gone."""
         self.transport = None
         if self.channel is not None:
             self.channel.close()
@@ -159,13 +169,13 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Notes the end of an exchange: the connection is idle."""
+        """Called after a complete response: the connection is idle."""
         self._mark_short()
         if self._relay.has_waiters():
             self.close_if_idle()
 
     def close_if_idle(self) -> bool:
-        """Ends an idle connection in good order, for another to have its session; returns whether it did."""
+        """Closes an idle connection cleanly to free its session; returns whether it did."""
         transport, channel = self.transport, self.channel
         if self.exchange is None or not self.exchange.idle or transport is None or channel is None:
             return False
@@ -181,7 +191,7 @@ class Client(asyncio.Protocol):
         return True
 
     def drop_if_optional(self) -> bool:
-        """Ends a dispensable stream; returns whether it was one."""
+        """Ends an optional stream; returns whether this was one."""
         if self.use is not Use.SPARE or self.channel is None or self.transport is None:
             return False
         self.drop()
@@ -212,7 +222,7 @@ class _RemoteEnd(ChannelSession):
                 client.on_response_complete()
 
     def eof_received(self) -> bool:
-        """Notes that the other side sends no more, but may still read."""
+        """Handles EOF from the remote end, which may still read."""
         transport = self._client.transport
         if transport is not None and not transport.is_closing():
             with contextlib.suppress(OSError):
@@ -220,7 +230,7 @@ class _RemoteEnd(ChannelSession):
         return True
 
     def pause_writing(self) -> None:
-        """Stops the local end, since the other side takes no more for now."""
+        """Pauses the local end while the channel's write buffer is full."""
         if self._client.transport is not None:
             self._client.transport.pause_reading()
 
@@ -236,7 +246,7 @@ class _RemoteEnd(ChannelSession):
         self._client.status = -1
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Notes the end of the channel: received bytes are still delivered."""
+        """Closes the local end; bytes already received are still delivered."""
         self._client.channel = None
         if self._client.transport is not None:
             self._client.transport.close()
@@ -252,15 +262,16 @@ class Relay:
         has_waiters: Callable[[], bool] = lambda: False,
         needs_session: Callable[[], bool] = lambda: False,
     ) -> None:
-        """``wanted`` tells whether a request waits for a session of the server, ``counts`` whether each connection
-        takes one."""
+        """``has_waiters`` returns whether a request is waiting for an SSH session, and ``needs_session`` whether each
+        connection uses one.
+        """
         self._opener, self.has_waiters, self._needs_session = opener, has_waiters, needs_session
         self._server: asyncio.AbstractServer | None = None
         self._clients: set[Client] = set()
         self._tasks: dict[Client, asyncio.Task[None]] = {}
 
     async def listen(self, path: str) -> None:
-        """Starts listening; ``path`` lies in a folder that only this user may enter."""
+        """Starts listening. ``path`` is in a directory that only this user can access."""
         loop = asyncio.get_running_loop()
         with contextlib.suppress(FileNotFoundError):
             os.unlink(path)
@@ -268,7 +279,7 @@ class Relay:
 
     @property
     def uses_sessions(self) -> bool:
-        """True if each connection takes a session of the server."""
+        """True if each connection uses an SSH session."""
         return self._needs_session()
 
     def register(self, client: Client) -> None:
@@ -276,34 +287,34 @@ class Relay:
         self._clients.add(client)
 
     def open_channel(self, client: Client) -> None:
-        """Opens a channel for a client."""
         self._clients.add(client)
         task = asyncio.get_running_loop().create_task(self._open(client))
         self._tasks[client] = task
         task.add_done_callback(lambda _: self._tasks.pop(client, None))
 
     def unregister(self, client: Client) -> None:
-        """Forgets a client, which no longer waits for a slot. A channel that is being opened is completed and then
-        closed: an abandoned one would stay."""
+        """Removes a client and cancels its wait for a slot.
+
+        A channel that is already being opened is completed and then closed, since an abandoned one would stay open.
+        """
         self._clients.discard(client)
         if client in self._tasks and client.needs_slot:
             self._tasks[client].cancel()
 
     def make_room(self) -> bool:
-        """Gives up the session of an idle connection; returns whether there was one."""
+        """Releases the session of an idle connection; returns whether there was one."""
         return any(client.close_if_idle() for client in tuple(self._clients))
 
     def drop_optional(self) -> bool:
-        """Ends a dispensable stream; returns whether there was one."""
+        """Ends an optional stream; returns whether there was one."""
         return any(client.drop_if_optional() for client in tuple(self._clients))
 
     def drop_all(self) -> None:
-        """Ends all current connections; goes on listening."""
+        """Closes all current connections but keeps listening."""
         for client in tuple(self._clients):
             client.drop()
 
     async def close(self) -> None:
-        """Ends everything."""
         if self._server is not None:
             self._server.close()
             self._server = None
@@ -318,4 +329,4 @@ class Relay:
         try:
             client.attach(await self._opener(client))
         except Exception:
-            client.drop()  # it sees its connection end, and asks the transport's open() for the reason
+            client.drop()  # the client sees the disconnect, and gets the reason from the transport's open()

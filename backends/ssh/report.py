@@ -1,4 +1,4 @@
-"""State of connections, as values for the screen."""
+"""Connection state as immutable values for the UI."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class LinkPhase(enum.StrEnum):
     """Not needed yet."""
     OPENING = "opening"
     ASKING = "asking"
-    """Waits for an answer of the user; see ``Answers.waiting``."""
+    """Waiting for user input; see ``Answers.waiting``."""
     UP = "up"
     LOST = "lost"
     """Was up, and reconnects by itself."""
@@ -57,14 +57,14 @@ class LinkReport(Struct, frozen=True):
 
 
 class Reach(Struct, frozen=True):
-    """Way to a node, or the reason why there is none."""
+    """How a node is reached, or why it cannot be."""
 
     targets: tuple[SshTarget, ...] = ()
-    """All candidates, the best first; the mapping's, the host name's, the address's, through the manager."""
+    """All candidates, best first: from the mapping, the host name, the address, and through the manager."""
     link: LinkReport | None = None
     """Link of the target in use, or tried last."""
     how: str = ""
-    """``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty until an engine has answered."""
+    """``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty until an engine has responded."""
     note: str = ""
     steps: tuple[LoginStep, ...] = ()
     """Steps in order, the login's first."""

@@ -1,4 +1,4 @@
-"""Resolution of a swarm node, or a host written by the user, to the targets that may reach it."""
+"""Resolves a swarm node, or a host entered by the user, to the SSH targets that may reach it."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from backends.ssh import names, problems
 from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
 from backends.ssh.target import METHODS, Fact, NodeMapping, SshTarget, mapping_of
 
-#: Source of a mapping's values, in words.
+#: Display name of the source of a mapping's values.
 MAPPED = "your mapping"
-#: Maximum length of a jump chain: a longer one is a circle.
+#: Maximum length of a jump chain; a longer one is taken to be a loop.
 _MAX_HOPS = 8
 _TOKEN = re.compile(r"%(.)")
 #: Parts around the host in the last hop of a ``ProxyJump``; ``%j`` stands for the host.
@@ -36,13 +36,13 @@ class Resolution:
     """Path of the engine's socket there, if the mapping has one."""
     sudo: bool | None = None
     skipped: tuple[str, ...] = ()
-    """Sentences: names and addresses that were skipped, with the reason."""
+    """Messages about skipped names and addresses, with the reason."""
     use_remote_context: bool = False
-    """True if the docker command there chooses the engine, as for ``docker -H ssh://``."""
+    """True if the remote docker CLI chooses the engine, as with ``docker -H ssh://``."""
 
 
 class TargetResolver:
-    """Resolver that asks the mappings first, then SSH's own configuration. Remembers results until ``forget``."""
+    """Resolves targets from the mappings first, then from the SSH config. Caches results until ``forget``."""
 
     def __init__(
         self,
@@ -57,7 +57,7 @@ class TargetResolver:
         """Mappings by host name, ID or pattern; may be replaced at any time."""
 
     def forget(self) -> None:
-        """Reads SSH's configuration anew from now on."""
+        """Clears the cached SSH config."""
         self._config.forget()
 
     async def node(
@@ -71,13 +71,15 @@ class TargetResolver:
         via: SshTarget | None = None,
         duplicate_name: bool = False,
     ) -> Resolution:
-        """Resolves a node of the swarm.
+        """Resolves a swarm node.
 
-        ``address`` is ``Status.Addr``, ``manager_address`` ``ManagerStatus.Addr``: a manager may call itself 0.0.0.0 or
-        127.0.0.1 in either. ``here`` marks this node; ``twin`` a node whose host name another one has too, so that the
-        address comes first. ``via`` is the machine through which the swarm is reached: the last resort for nodes that
-        are not reachable directly. A setting of one name or address that cannot be used loses that one only. Raises
-        ``Unreachable`` where none is left, or the configuration of the name cannot be read.
+        ``address`` is ``Status.Addr`` and ``manager_address`` is ``ManagerStatus.Addr``; a manager may report 0.0.0.0
+        or 127.0.0.1 in either. ``is_local`` marks this node. ``duplicate_name`` means that another node has the same
+        host name, so the address is tried first. ``via`` is the machine through which the swarm is reached, the last
+        resort for nodes that are not directly reachable.
+
+        An unusable setting for one name or address skips only that candidate. Raises ``Unreachable`` if none is left,
+        or if the config for the name cannot be read.
         """
         if is_local:
             return Resolution(())
@@ -92,7 +94,7 @@ class TargetResolver:
                 targets.append(await target)
             except (Unreachable, TimedOut) as error:
                 if isinstance(error, BrokenConfig) and not targets:
-                    raise  # the address would be tried without the guards of the name's block
+                    raise  # the address would be tried without the restrictions of the name's Host block
                 problems.append(error)
                 skipped.append(str(error))
 
@@ -163,7 +165,7 @@ class TargetResolver:
     ) -> SshTarget:
         if mapping.user and not names.is_user(mapping.user):
             raise Unreachable(f"{mapping.user!r} is no user name.")
-        # A mapping is laid over SSH's settings, so that both can be shown; without one SSH chooses the user (Match
+        # A mapping is overlaid on the SSH settings, so that both can be shown; without one, ssh sees the user (Match
         # user).
         mapped = mapped_by == MAPPED
         settings = await self._config.settings(host, "" if mapped else mapping.user, 0 if mapped else mapping.port)
@@ -231,8 +233,7 @@ class TargetResolver:
     async def _jump(
         self, mapping: NodeMapping, settings: SshSettings, expand: _Expander, depth: int
     ) -> tuple[SshTarget, ...]:
-        """Resolves the chain, each hop to a target of its own; only the first hop's own configuration may add hops
-        before."""
+        """Resolves the jump chain to one target per hop. Only the first hop's own config may add hops before it."""
         text = expand.tokens(settings.get("proxyjump") if mapping.jump is None else mapping.jump)
         try:
             chain = names.parse_hops(text)
@@ -294,8 +295,9 @@ class _Expander:
         return self.tokens(_VARIABLE.sub(lambda m: self._environ.get(m[1], m[0]), text))
 
     def tokens(self, text: str) -> str:
-        """Expands the tokens only: ``ProxyJump`` knows no others, and the rest of a ``ProxyCommand`` is for the
-        shell."""
+        """Expands only the tokens: ``ProxyJump`` supports nothing else, and the shell expands the rest of a
+        ``ProxyCommand``.
+        """
         return _TOKEN.sub(lambda m: self._tokens.get(m[1], m[0]), text)
 
 
@@ -330,14 +332,15 @@ def _distinct(targets: list[SshTarget]) -> list[SshTarget]:
 
 
 def _leads_through(via: SshTarget, target: SshTarget) -> bool:
-    """Tells whether its jumps begin at that machine anyway."""
+    """Returns whether ``via`` is already one of the target's jump hosts."""
     logins = [(hop.host, hop.port) for hop in target.jump]
     return (via.host, via.port) in logins
 
 
 def through(via: SshTarget, target: SshTarget) -> SshTarget:
-    """Returns the target with another one before it, the way to the swarm; if it has jumps of its own, the first of
-    them gets it."""
+    """Returns the target with ``via``, the machine through which the swarm is reached, placed before its own jump
+    hosts.
+    """
     facts = tuple(fact for fact in target.facts if fact.field != "jump")
     hops = (replace(via, jump=()), *target.jump)
     also = ", ".join(str(hop) for hop in target.jump) or "directly"

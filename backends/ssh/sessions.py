@@ -1,7 +1,7 @@
-"""Limit of sessions on one connection: a server allows a few (``MaxSessions``, 10 by default), and shows that only by
-refusing. Forwarded sockets do not count.
+"""Enforces the session limit of one SSH connection.
 
-One slot is always left to short requests: lasting sessions never take the last one.
+A server allows only a few sessions (``MaxSessions``, 10 by default) and reveals the limit only by refusing one.
+Forwarded sockets do not count. One slot is always reserved for short requests.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from backends.errors import Unreachable
 
 #: Default limit of sshd (sshd_config(5)).
 DEFAULT_LIMIT = 10
-#: Seconds until a closed session's slot is free: some 350 ms on the server.
+#: Seconds until a closed session's slot is free; the server takes about 350 ms.
 RELEASE_DELAY = 0.4
-#: Seconds in which a stream's reader learns of its end, and the waiting session gets its slot.
+#: Seconds for a dropped stream's reader to notice, and for the waiting session to get its slot.
 _DROP_GRACE = 5.0
 
 
@@ -27,9 +27,9 @@ class Use(StrEnum):
     SHORT = "short"
     """Request that ends by itself."""
     LONG = "long"
-    """Interactive or lasting work: a shell, a command in a container, a log."""
+    """Interactive or long-lived work: a shell, a command in a container, a log."""
     SPARE = "spare"
-    """Dispensable stream: events, statistics."""
+    """Optional stream that may be dropped: events, statistics."""
 
 
 class SessionSlot:
@@ -70,9 +70,9 @@ class Sessions:
         self.limit = DEFAULT_LIMIT
         self._uses: Counter[Use] = Counter()
         self.make_room: list[Callable[[], bool]] = []
-        """Called in turn when a session must wait; the first that gives up an idle one returns true."""
+        """Callbacks tried in order when a session must wait; the first that releases an idle session returns true."""
         self.drop_optional: list[Callable[[], bool]] = []
-        """The same for dispensable streams."""
+        """Like ``make_room``, for optional streams."""
         self._waiters: list[tuple[Use, asyncio.Future[None]]] = []
         self._freed_at = float("-inf")
         self._unserved_at = float("-inf")
@@ -90,28 +90,30 @@ class Sessions:
 
     @property
     def crowded(self) -> bool:
-        """True if lasting sessions have all their slots, so that there is none for streams; or if a stream has just
-        been ended for one."""
+        """True if long-lived sessions use all their slots, leaving none for streams, or if a stream was just dropped
+        for one.
+        """
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
         return just_dropped or self._uses[Use.LONG] >= self._long_lived_slots
 
     def starved(self, since: float) -> bool:
-        """Tells whether a request found no slot since then (the loop's time), or waits for one now."""
+        """Returns whether a request is waiting for a slot, or failed to get one after loop time ``since``."""
         return self._unserved_at > since or any(use is Use.SHORT for use, _ in self._waiters)
 
     @property
     def _long_lived_slots(self) -> int:
-        """Number of slots for lasting sessions."""
         return max(1, self.limit - 1)
 
     def has_room_for(self, use: Use) -> bool:
-        """Tells whether one more session for ``use`` leaves a slot to requests."""
+        """Returns whether another session for ``use`` would still leave a slot for short requests."""
         long_lived = self._uses[Use.LONG] + (self._uses[Use.SPARE] if use is Use.SPARE else 0)
         return use is Use.SHORT or long_lived < self._long_lived_slots
 
     async def take(self, use: Use = Use.SHORT) -> SessionSlot:
-        """Waits for a slot, first come first served, and takes it. Raises ``Unreachable`` at once for a dispensable
-        stream that would take the last slot."""
+        """Waits for a slot, in FIFO order, and takes it.
+
+        Raises ``Unreachable`` immediately for an optional stream that would take the last slot.
+        """
         while self.used >= self.limit or not self.has_room_for(use):
             if use is Use.SPARE and not self.has_room_for(use):
                 raise Unreachable("The server allows no more sessions.")
@@ -127,14 +129,14 @@ class Sessions:
                     if use is Use.SHORT:
                         self._unserved_at = asyncio.get_running_loop().time()
                 else:
-                    self._wake_next()  # it was our turn, and we leave: the next one's
+                    self._wake_next()  # cancelled after being woken: pass the slot on
                 raise
         self._uses[use] += 1
         self._drop_excess(self._long_lived_slots)
         return SessionSlot(self, use)
 
     def on_use_changed(self, old: Use, new: Use) -> None:
-        """Called by ``SessionSlot.turn``."""
+        """Called by ``SessionSlot.set_use``."""
         self._uses[old] -= 1
         self._uses[new] += 1
         self._drop_excess(self._long_lived_slots)
@@ -148,8 +150,10 @@ class Sessions:
         self._wake_next()
 
     def on_refused(self) -> bool:
-        """Learns the limit, since the server has refused one more than ``used``. Returns whether waiting can help: not
-        where it allows none at all."""
+        """Updates the limit after the server refused a session.
+
+        Returns whether waiting can help, i.e. whether it allows any.
+        """
         settled = asyncio.get_running_loop().time() - self._freed_at > 2 * RELEASE_DELAY
         if settled and self.used > 0:
             self.limit = self.used
@@ -161,7 +165,7 @@ class Sessions:
         self._wake_next()
 
     def _drop_excess(self, max_sessions: int) -> None:
-        """Ends dispensable streams if lasting sessions leave no slot to requests."""
+        """Drops an optional stream if long-lived sessions leave no slot for requests."""
         spare = self._uses[Use.SPARE]
         too_many = spare > 0 and self._uses[Use.LONG] + spare > max_sessions
         if too_many and any(drop() for drop in tuple(self.drop_optional)):

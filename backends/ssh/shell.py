@@ -1,7 +1,7 @@
-"""Login shells, and commands with or without a terminal, on a machine itself: bytes both ways, nothing decoded.
+"""Login shells and commands on a remote machine, with or without a terminal, as raw bytes.
 
-The default of asyncssh, text in UTF-8, would end the whole connection with all its channels at the first byte that is
-not; and passing it a descriptor would leave the user's terminal non-blocking for good.
+With asyncssh's default, UTF-8 text, the first invalid byte would close the connection and all its channels. Passing
+asyncssh a descriptor would leave the user's terminal permanently non-blocking.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Collector(ChannelSession):
     """Buffer of a command's output, with a limit for each stream."""
 
     def __init__(self, cap: int = DEFAULT_CAP, until: bytes | None = None) -> None:
-        """``enough`` ends the waiting as soon as stdout contains it."""
+        """The collector is done as soon as stdout contains ``until``."""
         self._cap, self._until = cap, until
         self._streams = (bytearray(), bytearray())
         self.skipped = 0
@@ -72,14 +72,16 @@ class Collector(ChannelSession):
                 self.done.set_result(None)
             else:
                 self.done.set_exception(error)
-                self.done.exception()  # nobody may be waiting any more
+                self.done.exception()  # mark as retrieved: there may be no waiter left
 
 
 async def run(
     link: SshLink, command: str, *, stdin: bytes = b"", limit: float = 30.0, cap: int = DEFAULT_CAP
 ) -> Completed:
-    """Runs ``command`` in the login shell there. Raises ``TimedOut`` after ``limit`` seconds, else the connection's
-    error; a command that fails is no error."""
+    """Runs ``command`` in the remote login shell.
+
+    Raises ``TimedOut`` after ``limit`` seconds, or the connection's error; a non-zero exit is not an error.
+    """
     collector = Collector(cap)
     await run_collecting(link, command, collector, stdin=stdin, limit=limit, end_input=True)
     if collector.status is None:
@@ -119,7 +121,7 @@ async def run_collecting(
         channel.close()
 
 
-#: Bytes that may wait for the reader before the other side is stopped.
+#: Bytes buffered for the reader before the channel is paused.
 _HIGH_WATER = 512 * 1024
 
 
@@ -158,7 +160,7 @@ class SshShell(ChannelSession):
         return data
 
     async def write(self, data: bytes) -> None:
-        """Sends input; waits while the other side does not take it. Raises ``Disconnected`` once it takes no more."""
+        """Sends input with back pressure. Raises ``Disconnected`` once the shell no longer accepts input."""
         await self._writable.wait()
         if self._channel is None or self._ended.is_set():
             raise Disconnected("The shell takes no more input: it has ended.")
@@ -178,8 +180,10 @@ class SshShell(ChannelSession):
                 self._channel.change_terminal_size(columns, rows)
 
     async def wait(self) -> int:
-        """Waits for the exit code; 128 and the signal's number if a signal ended it. Raises ``Disconnected`` if the
-        connection was lost before."""
+        """Waits for the exit code, which is 128 plus the signal number after a signal.
+
+        Raises ``Disconnected`` if the connection was lost first.
+        """
         await self._ended.wait()
         if self._code is None:
             raise problems.lost(self._link.target, self._error)
@@ -192,7 +196,7 @@ class SshShell(ChannelSession):
         await self._stack.aclose()
 
     async def start(self, columns: int, rows: int, term: str) -> None:
-        """Opens the channel; ``term`` empty gives it no terminal. Raises ``BackendError``."""
+        """Opens the channel, without a terminal if ``term`` is empty. Raises ``BackendError``."""
         import asyncssh
 
         options: dict[str, Any] = {"request_pty": False}
@@ -270,7 +274,7 @@ async def open_shell(
 async def run_on(
     pool: SshPool, target: SshTarget, command: str, *, stdin: bytes = b"", limit: float = 30.0, cap: int = DEFAULT_CAP
 ) -> Completed:
-    """Runs one command on a machine to its end. Raises ``BackendError``; a command that fails is no error."""
+    """Runs one command on a machine to completion. Raises ``BackendError``; a non-zero exit is not an error."""
     async with pool.lease(target) as link:
         await link.connect()
         return await run(link, command, stdin=stdin, limit=limit, cap=cap)

@@ -14,8 +14,10 @@ METHODS = ("publickey", "keyboard-interactive", "password")
 
 @dataclass(frozen=True, slots=True)
 class Fact:
-    """Part of a target with its source, e.g. ``port``, ``2222``, ``~/.ssh/config``; ``also`` lists sources that did not
-    win."""
+    """One setting of a target and its source, e.g.
+
+    ``port``, ``2222``, ``~/.ssh/config``. ``also`` lists overridden sources.
+    """
 
     field: str
     value: str
@@ -31,18 +33,18 @@ class NodeMapping:
     user: str = ""
     port: int = 0
     jump: str | None = None
-    """``[user@]host[:port]``, several with commas; ``""`` means directly, ``None`` leaves it open."""
+    """Comma-separated ``[user@]host[:port]``; ``""`` means no jump host, ``None`` defers to the SSH config."""
     key: str = ""
     """Path of the private key, ``~`` allowed; no other is tried then."""
     socket: str = ""
-    """Path of the engine's socket there; empty is the usual one."""
+    """Path of the remote engine socket; empty for the default."""
     sudo: bool | None = None
     """True if ``sudo -n docker`` may be tried; ``None`` leaves it to the general setting."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SshTarget:
-    """Login on a machine. Equal ones share one connection; the sources of its values do not count."""
+    """A login on a machine. Equal targets share one connection; ``origin`` and ``facts`` are not compared."""
 
     host: str
     user: str
@@ -56,15 +58,15 @@ class SshTarget:
     """True to use only those of the agent's keys that are among ``keys`` (``IdentitiesOnly``)."""
     methods: tuple[str, ...] = METHODS
     batch: bool = False
-    """True if no question may be asked (``BatchMode``)."""
+    """True if prompts are disabled (``BatchMode``)."""
     jump: tuple[SshTarget, ...] = ()
-    """Hops before it, nearest first. A hop has none of its own."""
+    """Jump hosts, nearest first. They have no jump hosts of their own."""
     proxy_command: str = ""
-    """Shell command whose input and output lead there, tokens expanded."""
+    """``ProxyCommand`` with its tokens expanded."""
     known_hosts: tuple[str, ...] = ()
     system_known_hosts: tuple[str, ...] = ()
     revoked_keys: tuple[str, ...] = ()
-    """Files with keys that no host may show (``RevokedHostKeys``)."""
+    """Files of revoked host keys (``RevokedHostKeys``)."""
     host_key_alias: str = ""
     hash_known_hosts: bool = False
     family: int = 0
@@ -76,9 +78,9 @@ class SshTarget:
     host_key_types: tuple[str, ...] = ()
     """Algorithms in order of preference; empty leaves these four to asyncssh."""
     limit: float = 0.0
-    """Limit in seconds for connecting; 0 leaves it to the pool."""
+    """Connect timeout in seconds; 0 uses the default."""
     origin: str = field(default="", compare=False)
-    """Source in words: ``mapping``, ``~/.ssh/config, Host worker-*``, ``the node's address``."""
+    """Source for display: ``your SSH settings``, ``~/.ssh/config, Host worker-*``, ``the node's address``."""
     facts: tuple[Fact, ...] = field(default=(), compare=False)
 
     def __str__(self) -> str:
@@ -92,7 +94,7 @@ class SshTarget:
 
     @property
     def via(self) -> str:
-        """Hops before it, as users write them; empty for a direct connection."""
+        """Jump hosts for display; empty for a direct connection."""
         return ", ".join(hop.host for hop in self.jump) or ("ProxyCommand" if self.proxy_command else "")
 
     @property
@@ -104,8 +106,10 @@ class SshTarget:
 
 
 def mapping_of(mappings: Mapping[str, NodeMapping], hostname: str, node_id: str = "") -> tuple[str, NodeMapping | None]:
-    """Returns (name, mapping) for a node: by ID, by host name, then the first pattern that fits (``worker-*``);
-    (``""``, ``None``) where there is none."""
+    """Returns (name, mapping) for a node, or (``""``, ``None``).
+
+    Matches by ID, then by host name, then by the first matching pattern (``worker-*``).
+    """
     for name in (node_id, hostname):
         if name and name in mappings:
             return name, mappings[name]

@@ -1,8 +1,8 @@
-"""The state of a swarm, and what keeps it true.
+"""The state of a swarm, and the code that keeps it up to date.
 
-``fold`` makes the next snapshot of the last one and new inputs; it is pure. ``relations``, ``judged``, ``health``,
-``placement`` and ``findings`` answer questions about a snapshot; they are pure too, and remember their answers until
-something relevant changes. ``store`` owns the newest snapshot and the events. A ``feed`` keeps one engine's part of it
-true: ``listening`` reads its events, ``agenda`` decides what to ask and when, ``asking`` asks, ``engine_status`` keeps
-what the engine says of itself.
+``fold`` computes the next snapshot from the last one and new inputs; it is pure. ``relations``, ``evaluation``,
+``health``, ``placement`` and ``findings`` derive information from a snapshot; they are also pure, and cache their
+results until something relevant changes. ``store`` owns the latest snapshot and the events. A ``feed`` keeps one
+engine's part up to date: ``listening`` reads its events, ``agenda`` decides what to query and when, ``fetcher`` runs
+the queries, and ``engine_status`` tracks the engine's own status.
 """

@@ -1,4 +1,4 @@
-"""Address use of networks, computed from what holds an address."""
+"""Computes how many addresses of a network are in use."""
 
 from __future__ import annotations
 
@@ -9,20 +9,22 @@ from msgspec import Struct
 
 from backends.model import Container, IpamConfig, Network, Node, Service, Task
 
-#: Drivers without an address plan of their own.
+#: Drivers without IPAM.
 _DRIVERS_WITHOUT_IPAM = frozenset({"host", "null", "none"})
 _SIZES = {str(bits): 1 << 32 - bits for bits in range(33)}
 
 
 class AddressUse(Struct, frozen=True):
-    """Addresses of one network. Computed here, without asking the engine: service addresses, addresses of tasks and
-    containers, and on overlays one load balancer per node."""
+    """Address usage of one network, computed without querying the engine.
+
+    Counts service virtual IPs, task and container addresses, and on overlays one load balancer per node.
+    """
 
     subnet: str
     """First IPv4 subnet (or IPv6, where there is no other); empty where there is none."""
     used: int
     size: int | None
-    """Assignable addresses (without network, broadcast and gateway); ``None`` for IPv6 and networks without a plan."""
+    """Assignable addresses (excluding network, broadcast and gateway); ``None`` for IPv6 and networks without IPAM."""
     virtual: int = 0
     tasks: int = 0
     balancers: int = 0
@@ -33,13 +35,15 @@ class AddressUse(Struct, frozen=True):
 
     @property
     def free(self) -> int | None:
-        """Free addresses; ``None`` where the size is not known."""
+        """Free addresses; ``None`` if the size is unknown."""
         return None if self.size is None else max(0, self.size - self.used)
 
 
 def pool_size(configs: Iterable[IpamConfig]) -> int | None:
-    """Counts the addresses that the IPv4 subnets can give out together: each ``ip-range`` (else subnet) without the
-    network and broadcast addresses, the gateway and the auxiliary ones. ``None`` without an IPv4 subnet."""
+    """Counts the assignable addresses of all IPv4 subnets; ``None`` if there are none.
+
+    Each ``ip-range`` (or else subnet) counts without its network, broadcast, gateway and auxiliary addresses.
+    """
     total: int | None = None
     for config in configs:
         try:
@@ -62,7 +66,7 @@ def pool_size(configs: Iterable[IpamConfig]) -> int | None:
 
 
 def rough_size(network: Network) -> int:
-    """About ``pool_size``, without parsing addresses; 0 without an IPv4 subnet."""
+    """Approximates ``pool_size`` without parsing addresses; 0 without an IPv4 subnet."""
     size = 0
     for config in network.ipam.configs:
         if (whole := _SIZES.get((config.ip_range or config.subnet).partition("/")[2])) and ":" not in config.subnet:
@@ -77,10 +81,10 @@ def address_use(
     containers: Sequence[Container],
     nodes: Mapping[str, Node],
 ) -> AddressUse:
-    """Counts the holders of an address on ``network``.
+    """Counts the addresses in use on ``network``.
 
-    ``services`` are those attached to it; ``tasks`` those attached to it, or ``None`` where tasks are not
-    listed; ``containers`` those attached to it on the nodes that were asked.
+    ``services``, ``tasks`` and ``containers`` are those attached to it. ``tasks`` is ``None`` if tasks are not listed;
+    ``containers`` covers only the nodes that were queried.
     """
     subnets = network.subnets
     subnet = next((s for s in subnets if ":" not in s), subnets[0] if subnets else "")
@@ -94,7 +98,7 @@ def address_use(
     if tasks is not None:
         live = [t for t in tasks if not t.is_over]
         held = len(live)
-        # A container attached by hand has a task of its own, without a service.
+        # A standalone container on a swarm network has its own task, without a service.
         standalone_ids = {t.container_id for t in live if not t.service_id}
         standalone -= sum(
             1 for c in containers if c.id in standalone_ids and not c.task_id and _has_address(c, network)

@@ -1,7 +1,8 @@
-"""Alarms: what rings by which rule, and what became of it. Pure.
+"""Alarm rules, and the pure state machine that fires and resolves alarms.
 
-A rule rings for what "Needs attention" lists (``backends.state.findings``), in its words, or for something that happens
-in a moment. To add one, add a ``Rule``; where nothing finds it yet, add a finding with a ``check`` of its own.
+A rule fires for a finding listed under "Needs attention" (``backends.state.findings``), using its message, or for a
+one-off event. To add an alarm, add a ``Rule``; if nothing detects the condition yet, also add a finding with its own
+``check``.
 """
 
 from __future__ import annotations
@@ -18,43 +19,43 @@ from backends.state.relations import relations
 from backends.state.service_health import FAILURE_WINDOW
 from backends.state.severity import Severity
 
-#: Seconds for which an alarm must have been over before it can ring again: one that comes and goes rings once.
+#: Seconds an alarm must stay resolved before it can fire again, so that a flapping alarm fires once.
 REFIRE_DELAY = 60.0
-#: Seconds after something is first read in which its troubles count as old: they are shown, and do not ring.
+#: Seconds after the first read during which problems count as pre-existing: they are shown but do not fire.
 STARTUP_GRACE = 10.0
-#: Seconds between two looks whether an alarm is over whose figures are not read.
+#: Seconds between rechecks of an alarm whose metrics are not being read.
 _NO_METRICS_RECHECK = 5.0
-#: Alarms that are over, at most.
+#: Maximum number of resolved alarms kept.
 MAX_RESOLVED = 200
-#: Ways of telling: the terminal's bell, a message on the screen, a notification of the terminal, a command.
+#: Notification channels: terminal bell, on-screen message, terminal notification, command.
 CHANNELS = ("bell", "message", "terminal", "command")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rule:
-    """What rings, and after which time."""
+    """A condition that fires an alarm, and how long it must last."""
 
     id: str
     when: str
-    """Part of a sentence: ``a service lacks replicas``."""
+    """The condition as a clause: ``a service is missing replicas``."""
     check: str = ""
-    """Check whose findings ring; empty where it is something that happens."""
+    """Check whose findings fire this rule; empty for one-off events."""
     wait: float = 0.0
-    """Seconds for which it must last."""
+    """Seconds for which the condition must last."""
     severe: bool = False
-    """Whether the bell rings for it, too, unless ``tell`` says something else."""
+    """Whether the bell also rings by default."""
     only_errors: bool = False
     """Whether warnings are left out."""
     tell: tuple[str, ...] | None = None
-    """Ways in which the user wants to be told, of ``WAYS``; ``None`` is the default."""
+    """The user's choice of ``CHANNELS``; ``None`` uses the default."""
     cause: str = ""
-    """Rule whose alarm about the same object, if it rang just before, tells of this one, too."""
+    """Rule whose alarm covers this one if it just fired for the same object."""
     off: tuple[str, ...] = ()
-    """Patterns of names for which it never rings; ``*`` switches it off."""
+    """Name patterns for which the rule never fires; ``*`` disables it."""
 
     @property
     def channels(self) -> tuple[str, ...]:
-        """Ways in which it tells."""
+        """Channels through which the rule notifies."""
         return self.tell if self.tell is not None else ("bell", "message") if self.severe else ("message",)
 
     @property
@@ -62,7 +63,7 @@ class Rule:
         return "*" in self.off
 
     def excludes(self, name: str) -> bool:
-        """Tells whether it never rings for this name."""
+        """Returns whether the rule is disabled for this name."""
         return any(fnmatchcase(name, pattern) for pattern in self.off)
 
 
@@ -81,37 +82,37 @@ RULES: tuple[Rule, ...] = (
 )
 
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
-#: Rule, and what the alarm is about: the object's ID, where the rule does not know better.
+#: Rule ID and subject, which is usually the object's ID.
 AlarmId = tuple[str, str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Alarm:
-    """Something that is wrong, or was."""
+    """An active or resolved problem."""
 
     rule: str
     about: str
     key: Key
-    """Object that one goes to."""
+    """Object to navigate to."""
     name: str
     severity: Severity
     why: str
-    """Sentence of the finding."""
+    """Message of the finding."""
     error: str = ""
     since: float
     start_unknown: bool = False
-    """Whether it began before ``since``, nobody knows when."""
+    """Whether it started at an unknown time before ``since``."""
     over: float | None = None
     fired_at: float | None = None
-    """When it rang; ``None`` for what waits, is muted, or was there before."""
+    """When it fired; ``None`` if it is pending, muted or pre-existing."""
     preexisting: bool = False
-    """Whether it was there before anybody could know: it is shown, and does not ring."""
+    """Whether it was already present at the first read: it is shown but does not fire."""
     due: bool = False
-    """Whether it has lasted long enough to ring."""
+    """Whether it has lasted long enough to fire."""
     muted: bool = False
-    """Whether it is silent until it is over."""
+    """Whether it is muted until it resolves."""
     times: int = 1
-    """How often it came, never over for long."""
+    """Number of occurrences, counting recurrences within ``REFIRE_DELAY``."""
 
     @property
     def id(self) -> AlarmId:
@@ -124,41 +125,41 @@ class Alarm:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Alarms:
-    """All alarms at one moment. Replaced, never changed."""
+    """Immutable state of all alarms."""
 
     rules: tuple[Rule, ...] = RULES
     failures: Mapping[AlarmId, str] = field(default_factory=dict)
-    """Why the user's command was not told of an alarm."""
+    """Why the user's notification command failed, per alarm."""
     current: Mapping[AlarmId, Alarm] = field(default_factory=dict)
-    """What is wrong, or ended a moment ago."""
+    """Active and recently resolved alarms."""
     past: tuple[Alarm, ...] = ()
-    """What is over, oldest first."""
+    """Resolved alarms, oldest first."""
     fired: tuple[Alarm, ...] = ()
-    """Alarms that have rung with this step."""
+    """Alarms that fired in this step."""
     next: float = 0.0
-    """Time at which one rings if nothing changes."""
+    """Time at which the next alarm fires if nothing changes."""
     mutes: Mapping[AlarmId, float] = field(default_factory=dict)
-    """Alarms that are silent until a time."""
+    """End time of each timed mute."""
     leader: str = ""
     first_read: Mapping[str, float] = field(default_factory=dict)
-    """When the swarm (empty), and the containers of each node, were first read."""
+    """When the swarm (empty key) and each node's containers were first read."""
     last_findings: tuple[Finding, ...] = ()
 
     @property
     def listed(self) -> tuple[Alarm, ...]:
-        """All that is shown."""
+        """All alarms that are shown."""
         return (*self.past, *(alarm for alarm in self.current.values() if alarm.listed))
 
     def rule_of(self, alarm: Alarm) -> Rule:
         return next(rule for rule in self.rules if rule.id == alarm.rule)
 
     def is_muted(self, alarm: Alarm, now: float) -> bool:
-        """Tells whether an alarm is silent: it was muted, or its rule spares the name."""
+        """Returns whether the alarm is muted, or its rule excludes the name."""
         return alarm.muted or self.mutes.get(alarm.id, 0.0) > now or self.rule_of(alarm).excludes(alarm.name)
 
 
 def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: float) -> Alarms:
-    """The next state; the same one where nothing has changed. ``events`` are those since the state before."""
+    """Returns the next state, or the same object if nothing changed. ``events`` are those since the previous state."""
     unchanged = replace(state, fired=()) if state.fired else state
     managed = snapshot.is_manager and not snapshot.manager_problem
     if snapshot.link.state is not LinkState.LIVE or (managed and _SWARM - snapshot.listed.keys()):
@@ -176,7 +177,8 @@ def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: floa
         for alarm in _from_findings(current_findings, active.values(), snapshot, first_read, state.current, now)
     }
     if not state.first_read and "replicas" in active:
-        # Why replicas are missing is known only once their tasks were read: until then it is old, and not listed.
+        # The reason for missing replicas is unknown until the tasks are read: until then the alarm is pre-existing and
+        # unlisted.
         for about, health in services_health(snapshot, now).items():
             if health.running < health.wanted and ("replicas", about) not in present:
                 key = Key(Kind.SERVICE, about)
@@ -238,14 +240,14 @@ def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: floa
 
 
 def mute(state: Alarms, alarm: Alarm, until: float | None = None) -> Alarms:
-    """Silences an alarm until a time, else until it is over; a time that has passed ends that."""
+    """Mutes an alarm until ``until``, or else until it resolves. A time in the past unmutes it."""
     if (existing := state.current.get(alarm.id)) is not None:
         state = replace(state, current={**state.current, alarm.id: replace(existing, muted=until is None)})
     return replace(state, mutes={**state.mutes, alarm.id: until or 0.0}, next=0.0)
 
 
 def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) -> bool:
-    """Tells whether an alarm rests on figures of a node that is not read just now: nobody knows whether it is over."""
+    """Returns whether the alarm depends on node metrics that are not being read, so that its status is unknown."""
     check = rules[alarm.rule].check if alarm.rule in rules else ""
     subject = snapshot.containers.get(alarm.about) or snapshot.tasks.get(alarm.about)
     load = snapshot.load.get(subject.node_id if subject is not None else alarm.about)
@@ -253,7 +255,10 @@ def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) 
 
 
 def _merge(old: Alarm, new: Alarm) -> Alarm:
-    """An alarm that goes on, or has come back, in the words of now. One that has become an error is a new one."""
+    """Updates a continuing or recurring alarm with the current message.
+
+    One that escalated to an error counts as new.
+    """
     if not old.why:
         return new
     if new.severity == "err" != old.severity:
@@ -279,7 +284,7 @@ def _from_findings(
         if rule is None or finding.severity not in (("err",) if rule.only_errors else ("err", "warn")):
             continue
         container = snapshot.containers.get(finding.key.id)
-        # How many addresses are taken is known better with each node that tells its containers.
+        # A network's address count gets more accurate with each node that reports its containers.
         read = first_read.get(container.node_id if container else "", now)
         preexisting = now - (max(first_read.values()) if finding.kind is Kind.NETWORK else read) < STARTUP_GRACE
         if (old := current.get((rule.id, finding.key.id))) is not None and not old.why:
@@ -300,16 +305,19 @@ def _from_findings(
 
 
 def _oldest_failure(key: Key, snapshot: Snapshot, now: float) -> float | None:
-    """The oldest failure that the engine still knows of those that count: a service that fails often has no other
-    time."""
+    """Returns the time of the oldest known task failure within ``FAILURE_WINDOW``, the only start time of a service
+    that keeps failing.
+    """
     tasks = relations(snapshot).tasks_of(key.id)
     failed = [task.since for task in tasks if task.failed and task.since and now - task.since < FAILURE_WINDOW]
     return min(failed, default=None)
 
 
 def _oom_alarm(event: Event, snapshot: Snapshot, first_read: float, now: float) -> Alarm:
-    """A container that the kernel has killed; of a service the same alarm for all of its tasks, which are new each
-    time."""
+    """Builds the alarm for an OOM-killed container.
+
+    All tasks of a service share one alarm, since each restart is a new task.
+    """
     service = event.attributes.get("com.docker.swarm.service.id", "")
     at = min(event.at, now)
     owner = snapshot.services.get(service)

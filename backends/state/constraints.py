@@ -1,7 +1,7 @@
-"""Placement constraints, evaluated as swarm's scheduler does.
+"""Evaluates placement constraints like the swarm scheduler.
 
-Source: swarmkit ``manager/constraint/constraint.go``: values compare without regard to case, keys of labels with it; a
-label that is absent counts as empty, so ``!=`` passes; an unknown key matches nothing.
+Source: swarmkit ``manager/constraint/constraint.go``. Values are case-insensitive and label keys case-sensitive. A
+missing label counts as empty, so ``!=`` passes; an unknown key matches nothing.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Constraint(Struct, frozen=True):
 
     @property
     def subject(self) -> str:
-        """Required property in words: ``label disk=ssd``, ``role manager``."""
+        """The required property for display: ``label disk=ssd``, ``role manager``."""
         lower = self.key.lower()
         for prefix, noun in (("node.labels.", "label "), ("engine.labels.", "engine label ")):
             if lower.startswith(prefix):
@@ -52,7 +52,7 @@ def parse_constraint(text: str) -> Constraint | None:
 
 
 def satisfies(node: Node, constraint: Constraint) -> bool:
-    """Tells whether the scheduler finds that ``node`` meets ``constraint``."""
+    """Returns whether ``node`` meets ``constraint``."""
     key, lower = constraint.key, constraint.key.lower()
     if lower == "node.ip":
         return _matches_address(node.address, constraint.value) is constraint.equal
@@ -84,8 +84,10 @@ _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i386"
 
 
 def platform_fits(node: Node, platforms: tuple[str, ...]) -> bool:
-    """Tells whether the node has one of a service's platforms (``linux/amd64``; an empty part is any). Like the
-    scheduler, it ignores a variant in the third place (swarmkit ``PlatformFilter``)."""
+    """Returns whether the node has one of a service's platforms (``linux/amd64``; an empty part matches anything).
+
+    Like the scheduler, it ignores the variant (swarmkit ``PlatformFilter``).
+    """
     if not platforms:
         return True
     for platform in platforms:

@@ -1,4 +1,4 @@
-"""Events in words: the colour class and the rest of the line. Pure.
+"""Pure functions that give events a severity and a description.
 
 Attributes of node and service updates: moby ``daemon/events.go`` (``logNodeEvent``, ``logServiceEvent``).
 """
@@ -15,7 +15,7 @@ from backends.state.wording import exit_text, image_change, short_image
 
 
 class ContainerLookup(Protocol):
-    """Source of container names: a snapshot, or one being changed."""
+    """Source of container names: a snapshot or a draft."""
 
     @property
     def containers(self) -> Mapping[str, Container]:
@@ -44,8 +44,10 @@ _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
 def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
-    """Fills in ``severity`` and ``text``, judged by the state just before the event. Returns events that have a text
-    already (derived ones, marks) and everyday ones unchanged, but for ``ahead``, the offset of their clock."""
+    """Fills in ``severity`` and ``text``, based on the state just before the event.
+
+    Routine events and those that already have a text (derived events, markers) only get ``ahead``, their clock offset.
+    """
     describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
     level, text = describer(event, lookup) if describer is not None else ("", "")
     if not level and not text:
@@ -54,7 +56,7 @@ def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event
 
 
 def base_action(event: Event) -> str:
-    """Returns the action without what follows its colon: ``exec_create`` of ``exec_create: sh``."""
+    """Returns the action up to its colon: ``exec_create`` for ``exec_create: sh``."""
     return event.action.partition(":")[0]
 
 

@@ -22,7 +22,7 @@ _PLUGIN = "a plugin: what it does is in its own manual"
 
 
 def purpose(driver: str) -> str:
-    """Returns the purpose of a driver as a part of a sentence."""
+    """Returns a short description of a network driver."""
     return DRIVERS.get("null" if driver == "none" else driver, _PLUGIN)
 
 
@@ -33,7 +33,10 @@ _DUAL_LOGGING_SINCE = (20, 10)
 
 
 def readable(driver: str, options: Mapping[str, str] | None = None, version: str = "") -> bool:
-    """Tells whether a log written with ``driver`` can be read; an engine of unknown version counts as a newer one."""
+    """Returns whether a log written with ``driver`` can be read.
+
+    An engine of unknown version is assumed to be recent.
+    """
     if driver in ("", *LOCAL_LOG_DRIVERS):
         return True
     old = is_older(version, _DUAL_LOGGING_SINCE)

@@ -1,4 +1,4 @@
-"""Health of all services of a snapshot, remembered while nothing relevant changes."""
+"""Health of all services of a snapshot, cached until something relevant changes."""
 
 from __future__ import annotations
 
@@ -12,8 +12,11 @@ from backends.state.service_health import ServiceHealth, service_health
 
 
 def services_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
-    """Returns the health of every service by ID. Cheap enough for every frame: a service is judged again only when it,
-    its tasks or the nodes changed, or time alone changes the answer."""
+    """Returns the health of every service by ID.
+
+    Cheap enough for every frame: a service is re-evaluated only when it, its tasks or the nodes change, or when the
+    passing of time changes the result.
+    """
     return _SERVICES.of(snapshot, now)
 
 
@@ -32,7 +35,7 @@ _CacheEntry = tuple[Service, tuple[Task, ...] | None, object, ServiceHealth, boo
 
 
 class _ServiceHealthCache:
-    """Cache of each service's health with the inputs of the judgement."""
+    """Caches each service's health together with the inputs it was computed from."""
 
     def __init__(self) -> None:
         self._inputs: tuple[object, ...] = ()
@@ -52,7 +55,7 @@ class _ServiceHealthCache:
         nodes, before, tasks_of = s.nodes, self._entries, relations(s).tasks_of
         all_tasks, read_of = s.listed.get(Kind.TASK, 0.0), s.tasks_of
         kind, all_counts = Kind.SERVICE, s.listed.get(Kind.SERVICE, 0.0)
-        as_of = cast("Mapping[tuple[Kind, str], float]", s.as_of)  # a plain tuple is quicker made than a key
+        as_of = cast("Mapping[tuple[Kind, str], float]", s.as_of)  # a plain tuple is faster to build than a Key
         changed = len(s.services) != len(before)
         for id, service in s.services.items():
             tasks, newer = None, False

@@ -1,4 +1,4 @@
-"""Times of events: whose clock stamped them, how far that is off, and old removals that are replayed. Pure."""
+"""Pure functions for event timestamps: which clock set them, that clock's offset, and replayed removals."""
 
 from __future__ import annotations
 
@@ -9,13 +9,12 @@ from msgspec.structs import replace
 from backends.model import ClockOffset, Event, EventSource, Node
 from backends.state.describe import base_action
 
-#: Seconds by which two managers' clocks may differ before anything is concluded from it.
+#: Seconds by which two managers' clocks may differ without being significant.
 _CLOCK_TOLERANCE = 0.2
 
 
 def fix_removal_times(events: Sequence[Event]) -> list[Event]:
-    """Puts replayed removals at the time at which they happened. ``events`` are one engine's, in the order of its
-    stream."""
+    """Moves replayed removals back to when they happened. ``events`` are from one engine, in stream order."""
     result = list(events)
     if "remove" not in [event.action for event in result]:
         return result
@@ -29,7 +28,8 @@ def fix_removal_times(events: Sequence[Event]) -> list[Event]:
             continue
         before = event.time
         removals = [(at, early, event.time if late is None else late) for at, early, late in removals]
-    # An event recorded after a removal proves that removal older than it claims; removals replayed together share that.
+    # An earlier event that follows a removal proves that the removal is older than its timestamp; the same holds for
+    # removals replayed with it.
     replay_times = [
         result[at].time for at, _, late in removals if late is not None and late < result[at].time - _CLOCK_TOLERANCE
     ]
@@ -51,8 +51,11 @@ _BY_MANAGER = frozenset({"created", "pending", "orphaned"})
 
 
 def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
-    """Chooses between two measurements of a clock. Keeps the known one unless the new one contradicts it (the clock was
-    set) or is twice as precise, since each change may reorder the events of an engine."""
+    """Chooses between two measurements of a clock.
+
+    Keeps the current one unless the new one contradicts it (the clock was set) or is twice as precise, since each
+    change may reorder an engine's events.
+    """
     if current is None:
         return new
     error = current.error + DRIFT * abs(new.at - current.at)
@@ -61,7 +64,7 @@ def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
 
 
 def leader_of(nodes: Mapping[str, Node]) -> str:
-    """Returns the ID of the node whose clock stamps changes of the swarm; empty where it is not known."""
+    """Returns the ID of the leader, whose clock timestamps swarm changes; empty if unknown."""
     return next((node.id for node in nodes.values() if node.is_leader), "")
 
 

@@ -18,13 +18,14 @@ from backends.state.service_health import ServiceHealth
 from backends.state.severity import Severity
 from backends.state.wording import duration, listing, plural, short_image, size
 
-#: What findings of an examination are about: one goes to its page.
+#: Key of the doctor's findings; opening it goes to the doctor page.
 DOCTOR = Key(Kind.SWARM, "doctor")
-#: Seconds before its end from which a root certificate is reported.
+#: A root certificate is reported this many seconds before it expires.
 _CA_SOON = 30 * 86400.0
 #: Seconds without any change of its tasks after which a service that lacks replicas does not count as starting.
 _STUCK = 120.0
-#: Estimated part of its addresses below which a network is not counted: far below what is reported.
+#: Networks whose estimated address usage is below this fraction are not counted exactly; far below the warning
+#: threshold.
 _LOW_USAGE = 0.2
 
 
@@ -32,9 +33,9 @@ class Finding(Struct, frozen=True):
     """Problem that needs attention."""
 
     check: str
-    """What it is about, as ``dnet-tui check`` and the rules of alarms name it: ``replicas updates nodes quorum
-    certificate networks ports health disk load``, and ``doctor`` for what only an examination finds: that is neither
-    checked nor rung for."""
+    """Check ID, as used by ``dnet-tui check`` and alarm rules: ``replicas updates nodes quorum certificate networks
+    ports health disk load``. ``doctor`` marks what only the doctor finds, which is neither checked nor fires alarms.
+    """
     key: Key
     name: str
     severity: Severity
@@ -42,12 +43,12 @@ class Finding(Struct, frozen=True):
     """State word: ``failing``, ``down``, ``pending``, …"""
     message: str
     error: str = ""
-    """The engine's whole text, unless the sentence has it already."""
+    """The engine's full error text, unless ``message`` already contains it."""
     since: float | None = None
     suggestions: tuple[str, ...] = ()
     """IDs of actions that help: ``logs``, ``open``, ``why``, ``rollback``, ``activate``, ``inspect``."""
     hint: str = ""
-    """Effect of the action where its title does not tell it: ``roll back to shop/worker:1.9``."""
+    """Effect of the action, if its title does not make that clear: ``roll back to shop/worker:1.9``."""
 
     @property
     def kind(self) -> Kind:
@@ -59,7 +60,7 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     """Collects all problems, worst first. ``now`` is in seconds since the epoch."""
     health = services_health(snapshot, now)
     s = snapshot
-    # Containers change with every event: findings that rest on other kinds are not computed again for that.
+    # Containers change with every event, so findings that depend only on other kinds are cached separately.
     slow = _SLOW.get(
         (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed),
         lambda: (
@@ -93,7 +94,10 @@ def _from_doctor(trouble: Trouble) -> Finding:
 
 
 def _resource_findings(s: Snapshot) -> tuple[Finding, ...]:
-    """What lacks memory, CPU or disk. The same object as long as nothing of it changed, although figures always do."""
+    """Returns memory, CPU and disk findings.
+
+    The object stays the same while the findings do, although the metrics always change.
+    """
     current = _LOAD.get(
         (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_load_findings(s))
     )
@@ -110,7 +114,7 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
             yield Finding("disk", key, s.node_name(node_id), "warn", "filling", message, "", None, ("open",))
         if not load.short:
             continue
-        # Where the engine refuses us, tasks tell of the containers.
+        # If the engine denies access, tasks stand in for the containers.
         workloads: dict[str, Container | Task] = {
             task.container_id[:ID_LENGTH]: task for task in index.tasks_on(node_id)
         }
@@ -120,7 +124,7 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
             if usage is None or workload is None:
                 continue
             reasons = []
-            # What was heard of is told by ``_of_killed``, as long as it is new.
+            # Recent OOM events are reported by ``_oom_findings``.
             if usage.killed and s.killed.keys().isdisjoint((workload.id, workload.service_id)):
                 reasons.append(f"{plural(usage.killed, 'process', 'processes')} of it killed for memory")
             if usage.memory_pressure:
@@ -142,7 +146,7 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
             )
 
 
-#: Seconds for which a kill for memory needs attention.
+#: Seconds for which an OOM kill is reported.
 RECENT = 600.0
 _BY_SEVERITY = {"err": 0, "warn": 1, "chg": 2}
 _BY_KIND = {Kind.SWARM: 0, Kind.SERVICE: 1, Kind.NODE: 2, Kind.NETWORK: 3, Kind.CONTAINER: 4}
@@ -177,7 +181,7 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
         )
         yield Finding("quorum", key, "swarm", "err", "failed", message, q.problem, None, ("nodes",))
     elif s.manager_problem:
-        # The managers are unknown: this engine was asked for the first time just now, or it is still waiting.
+        # The managers are unknown: this engine was only just queried, or has not responded yet.
         message = "no quorum: the swarm runs on, but nothing in it can be changed"
         problem = s.manager_problem
         yield Finding("quorum", key, "swarm", "err", "failed", message, problem, None, ("nodes",))
@@ -232,7 +236,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
 
 
 def _oom_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
-    """What was killed for memory a while ago, and runs again."""
+    """Yields services and containers that were recently OOM-killed and are running again."""
     for id, at in s.killed.items():
         subject = s.services.get(id) or s.containers.get(id)
         healthy = id not in health or health[id].severity not in ("err", "warn", "chg")
@@ -264,7 +268,7 @@ def _node_findings(s: Snapshot) -> Iterator[Finding]:
 
 
 def _describe_rescheduled(node: Node, index: Relations) -> str:
-    """Tells how many tasks of a lost node run elsewhere, as far as tasks are listed."""
+    """Describes how many of a lost node's listed tasks now run elsewhere."""
     tasks = [t for t in index.tasks_on(node.id) if t.state == "running" and t.slot]
     if not tasks:
         return ""

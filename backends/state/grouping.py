@@ -13,11 +13,11 @@ R = TypeVar("R")
 
 
 class Grouping(Generic[V]):
-    """Index of a map's objects by one or more names that each has (its service, its node, …).
+    """Index of a map's objects by one or more group names (service, node, …).
 
-    A snapshot's maps are replaced, never changed, and unchanged objects keep their identity; so moving from one map to
-    the next costs work only for the objects that differ. The fold names them (``replaced``); else one pass of identity
-    tests finds them. Any map may follow any other: the answer depends on the map given, never on those before.
+    A snapshot's maps are immutable and unchanged objects keep their identity, so moving to the next map costs work only
+    for the objects that differ. The fold reports those (``replaced``); otherwise one pass of identity checks finds
+    them. Any map may follow any other: results depend only on the map passed in.
     """
 
     def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
@@ -44,7 +44,7 @@ class Grouping(Generic[V]):
         return members
 
     def ids(self, source: Mapping[str, V], name: str) -> Collection[str]:
-        """Returns the IDs of one group, valid until the next question; cheaper than ``of``."""
+        """Returns the IDs of one group, valid until the next call; cheaper than ``of``."""
         if source is not self._source:
             self._advance(source)
         return self._ids.get(name, ())
@@ -88,7 +88,7 @@ class Grouping(Generic[V]):
             self._ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """See ``replaced``. An index that nobody asks any more lets go of its objects."""
+        """See ``replaced``. An index that is no longer queried releases its objects."""
         if old is self._newest:
             self._newest = new
             self._written.update(ids)
@@ -100,7 +100,7 @@ _ALL: WeakSet[Grouping[Any]] = WeakSet()
 
 
 def replaced(old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Tells all indices that ``new`` differs from ``old`` by these IDs at most. It only saves time."""
+    """Notifies all indices that ``new`` differs from ``old`` in at most these IDs. This is only an optimization."""
     for grouping in _ALL:
         grouping.note(old, new, ids)
 
@@ -114,7 +114,7 @@ class Memo(Generic[R]):
         self._tick = 0
 
     def get(self, inputs: tuple[object, ...], build: Callable[[], R], tick: int = 0) -> R:
-        """Returns the remembered value, or the result of ``build`` for new inputs."""
+        """Returns the cached value, or calls ``build`` if the inputs changed."""
         previous = self._inputs
         same = previous is not None and tick == self._tick and len(previous) == len(inputs)
         if not same or previous is None or any(map(is_not, previous, inputs)):

@@ -1,6 +1,6 @@
-"""Health of tasks, nodes, networks, containers and the quorum: one word and one sentence each.
+"""Health of tasks, nodes, networks, containers and the quorum, each as a state word and a reason.
 
-All lists share the same words; ``severity(word)`` gives the colour class.
+All lists use the same state words; ``severity(word)`` gives the colour class.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from backends.state.severity import Severity, severity
 
 
 class Health(Struct, frozen=True):
-    """State word with its colour class and, where there is more to say, a part of a sentence."""
+    """A state word, its severity, and an optional reason."""
 
     word: str
     severity: Severity
@@ -72,7 +72,7 @@ def container_health(container: Container) -> Health:
 def network_health(network: Network, use: AddressUse) -> Health:
     """Returns ``ready``, ``filling`` (less than a tenth of the addresses, or fewer than four, are left) or ``failing``
     (none is left, or an overlay was never given a subnet)."""
-    # One that never came into being has no driver either.
+    # A network that was never allocated has no driver either.
     if network.is_swarm and network.driver in ("overlay", "") and not network.config_only and not network.subnets:
         return _health(
             "failing",
@@ -90,7 +90,7 @@ def network_health(network: Network, use: AddressUse) -> Health:
 
 
 class Quorum(Struct, frozen=True):
-    """Majority of the managers: whether they can decide, and how many more may fail."""
+    """Manager quorum: whether it holds, and how many more managers may fail."""
 
     managers: int
     reachable: int
@@ -100,7 +100,7 @@ class Quorum(Struct, frozen=True):
     held: bool
     """True if there is a leader, as far as known."""
     problem: str = ""
-    """The engine's own words where the swarm has no leader or is locked."""
+    """The engine's error message if the swarm has no leader or is locked."""
 
     @property
     def survives(self) -> int:
@@ -119,8 +119,10 @@ class Quorum(Struct, frozen=True):
 
 
 def quorum(snapshot: Snapshot) -> Quorum:
-    """Judges the managers as this engine knows them. Without a leader, node states are old: only this engine itself
-    then counts as reachable beyond what was last seen."""
+    """Evaluates the quorum as this engine knows it.
+
+    Without a leader, node states are outdated, and only this engine is certain to be reachable.
+    """
     membership = snapshot.engine.swarm if snapshot.engine else None
     managers = [n for n in snapshot.nodes.values() if n.manager is not None or n.role == "manager"]
     leader = next((n for n in managers if n.is_leader), None)
@@ -133,6 +135,6 @@ def quorum(snapshot: Snapshot) -> Quorum:
         reachable = count if not problem else 1
     held = not problem and (leader is not None or not managers)
     if problem:
-        # Without a quorum, fewer than a majority answer, whatever was last seen of the others.
+        # Without a quorum, fewer than a majority respond, whatever their last known state.
         reachable = min(max(reachable, 1), count // 2)
     return Quorum(count, reachable, count // 2 + 1, leader if held else None, held, problem)

@@ -1,4 +1,4 @@
-"""Load of any object of a snapshot: a container's own, and the sum of those that belong to a service, task or stack."""
+"""Resource usage of any object in a snapshot: a container's own, or the sum for a service, task or stack."""
 
 from __future__ import annotations
 
@@ -12,19 +12,21 @@ from backends.state.relations import relations
 
 
 def monitored_nodes(snapshot: Snapshot) -> set[str]:
-    """Returns the nodes (by ID) whose machine is read: their engine has answered, or has refused us."""
+    """Returns the IDs of the nodes whose metrics are read: those whose engine responded or denied access."""
     reachable = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
     return {snapshot.node_id, *reachable}
 
 
 def load_of(snapshot: Snapshot, key: Key) -> Load | None:
-    """Returns the load of a container, task, service, stack or node; ``None`` where nothing of it is read. The CPU of a
-    node is in percent of all its cores."""
+    """Returns the load of a container, task, service, stack or node; ``None`` if it has no metrics.
+
+    A node's CPU is in percent of all its cores.
+    """
     if not snapshot.load:
         return None
     if key.kind is Kind.NODE:
         node = snapshot.load.get(key.id)
-        if node is None or not node.cores:  # docker's stats tell nothing of the node itself
+        if node is None or not node.cores:  # docker's stats have no metrics for the node itself
             return None
         return msgspec.structs.replace(
             total(node.containers.values()),
@@ -49,8 +51,10 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
 
 
 def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, Load]]:
-    """Loads of the containers of a task, service or stack. Of nodes whose engine does not answer us, the swarm's tasks
-    name the containers."""
+    """Yields the loads of the containers of a task, service or stack.
+
+    On nodes whose engine is not accessible, the swarm's tasks identify the containers.
+    """
     index = relations(snapshot)
     tasks: Iterable[Task] = ()
     if key.kind is Kind.TASK:
@@ -77,7 +81,7 @@ def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, L
 
 
 def history_key(snapshot: Snapshot, key: Key) -> str:
-    """Name by which the history has the load of an object; empty where it has none of its own."""
+    """Returns the key of an object's load in the history; empty if it has none of its own."""
     if key.kind is Kind.TASK and key.id in snapshot.tasks:
         return snapshot.tasks[key.id].container_id[:ID_LENGTH]
     return key.id[:ID_LENGTH] if key.kind is Kind.CONTAINER else key.id if key.kind is Kind.NODE else ""
@@ -86,17 +90,17 @@ def history_key(snapshot: Snapshot, key: Key) -> str:
 def _container_load(snapshot: Snapshot, node_id: str, container_id: str) -> Load | None:
     node, container = snapshot.load.get(node_id), snapshot.containers.get(container_id)
     if container is not None and container.state not in RUNNING:
-        return None  # its figures may be left from the last round
+        return None  # its metrics may be left over from the last sample
     return node.containers.get(container_id[:ID_LENGTH]) if node is not None else None
 
 
 def _sum(rates: Sequence[float]) -> float:
-    """The sum of rates; below 0 where one of them is hidden."""
+    """Sums rates; negative if any of them is unavailable."""
     return -1.0 if any(rate < 0 for rate in rates) else sum(rates)
 
 
 def total(loads: Iterable[Load]) -> Load:
-    """Sums loads. A limit of the sum exists only where each part has one; the longest wait counts as throttled."""
+    """Sums loads. The sum has a limit only if every part has one; ``throttled`` is the maximum."""
     parts = tuple(loads)
     return Load(
         cpu=sum(one.cpu for one in parts),

@@ -1,4 +1,4 @@
-"""Sentences for ``Snapshot.manager_problem``."""
+"""Messages for ``Snapshot.manager_problem``."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ _RPC = re.compile(r"\brpc error: code = \w+ desc = ")
 
 
 def plain_error(error: str) -> str:
-    """Words the lack of a leader like a refused question does."""
+    """Strips the gRPC prefix, and reports a missing leader with the same message as a failed request."""
     return NO_LEADER if "does not have a leader" in error else _RPC.sub("", error)
 
 
 def why_no_manager(info: EngineInfo) -> str:
-    """Says why an engine that is no active manager does not tell of the swarm."""
+    """Explains why an engine that is not an active manager cannot show the swarm."""
     membership = info.swarm
     match membership.state:
         case "" | "inactive":

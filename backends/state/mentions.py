@@ -10,15 +10,15 @@ from backends.state.grouping import Memo
 
 
 class MentionedHost(Value, frozen=True, kw_only=True):
-    """Host that a service names."""
+    """Host name that appears in a service's spec."""
 
     name: str
     variable: str
-    """Where: a variable of its environment, a label, or ``its command``. The value may hold a password."""
+    """Where it appears: an environment variable, a label, or ``its command``. The value may contain a password."""
     port: int = 0
-    """Port that stands behind it; 0 for none."""
+    """Port that follows the name; 0 for none."""
     sure: bool = True
-    """False for a word that stands alone, which may mean anything."""
+    """False for a bare word, which may not be a host at all."""
 
 
 class Mention(Value, frozen=True, kw_only=True):
@@ -29,13 +29,13 @@ class Mention(Value, frozen=True, kw_only=True):
 
 
 #: ``shop_redis:6379``, ``postgres://user@db/shop``, ``kafka1,kafka2``, ``user@tcp(db:3306)``, ``host=db port=5432``.
-#: What stands before ``@`` is a user, and a path is none.
+#: Text before ``@`` is a user, and a path is not a host.
 _HOST = re.compile(
     r"""(?:(?P<url>//|@)|(?:^|[,;\s"'(\[?&])(?:(?P<key>[\w.-]+)=)?)"""
     r"""(?P<host>[A-Za-z0-9][\w.-]*)(?::(?P<port>\d+)(?!\w)|(?=$|[/,;\s"')\]?&]))(?![^/\s,]*@)"""
 )
 _WORD = re.compile(r"[A-Z]?[a-z]+|[A-Z]+")
-#: What a name ends with whose value is a host, and those whose value is none.
+#: Last words of variable names whose value is a host, and of those whose value is not.
 _HOSTS = re.compile("host|hosts|hostname|server|servers|addr|address|endpoint|upstream|url|uri")
 _OTHERS = re.compile(
     "user|username|password|name|db|dbname|database|schema|role|env|environment|mode|type|kind|driver|dialect|engine"
@@ -44,7 +44,7 @@ _OTHERS = re.compile(
 
 
 def hosts(service: Service) -> Iterator[MentionedHost]:
-    """Yields the hosts that a service seems to call; in its command and labels only what is surely one."""
+    """Yields the hosts that a service appears to connect to; from its command and labels, only definite ones."""
     for pair in service.env:
         variable, _, value = pair.partition("=")
         if variable != "HOSTNAME":  # the container's own
@@ -65,8 +65,11 @@ def _hosts(variable: str, value: str) -> Iterator[MentionedHost]:
 
 
 def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
-    """Returns the other services that a service names, each once: by name, by an alias on a network of both, or by one
-    in its own stack even where they share no network."""
+    """Returns the other services that a service mentions, each once.
+
+    A service matches by name, by an alias on a shared network, or by an alias in the same stack even without a shared
+    network.
+    """
     mentions: dict[str, Mention] = {}
     for host in hosts(service):
         for other in resolve_host(host.name, service, snapshot):
@@ -76,7 +79,7 @@ def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
 
 
 def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Service, ...]:
-    """Returns the services that a caller means by a host; more than one where they share an alias."""
+    """Returns the services that ``host`` refers to for ``caller``; several if they share an alias."""
     names = _NAMES.get((snapshot.services,), lambda: _names(snapshot.services.values()))
     host = host.lower().removeprefix("tasks.")
     on_shared_network = [one for network in caller.networks for one in names.get((network.target, host), ())]
@@ -85,7 +88,7 @@ def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Servic
 
 
 def _names(services: Iterable[Service]) -> dict[tuple[str, str], list[Service]]:
-    """Returns services by place and name. The place is a network, a stack, or empty for anywhere."""
+    """Indexes services by (scope, name). The scope is a network, a stack, or empty for global."""
     index: dict[tuple[str, str], list[Service]] = {}
     for service in services:
         keys = {("", service.name)}

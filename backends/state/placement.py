@@ -1,7 +1,7 @@
-"""Placement of services: the scheduler's tests, evaluated for each node.
+"""Service placement: the scheduler's filters, evaluated locally for each node.
 
-Source of the tests: swarmkit ``manager/scheduler/filter.go`` (ready, resources, plugins, constraints, platform, host
-ports, replicas per node, cluster volumes). The scheduler itself is not asked.
+Source: swarmkit ``manager/scheduler/filter.go`` (ready, resources, plugins, constraints, platform, host ports, replicas
+per node, cluster volumes). The scheduler itself is not queried.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from backends.state.wording import listing, plural
 
 
 class Test(Struct, frozen=True):
-    """Result of one test on one node. ``passed`` is ``None`` where the known state does not tell."""
+    """Result of one test on one node. ``passed`` is ``None`` if the known state is not enough to decide."""
 
     __test__ = False  # keeps pytest from collecting it
 
@@ -29,7 +29,7 @@ class Test(Struct, frozen=True):
     kind, ``ports``, ``addresses``, ``plugins``, ``per node``, ``volumes``."""
     passed: bool | None
     text: str = ""
-    """Reason of a failure: ``down``, ``drain``, ``1.1 GiB free``; or what only the swarm can tell."""
+    """Reason for a failure (``down``, ``drain``, ``1.1 GiB free``), or what only the swarm can decide."""
 
 
 class NodeVerdict(Struct, frozen=True):
@@ -60,10 +60,10 @@ class Placement(Struct, frozen=True):
 
     service: Service
     summary: str
-    """Part of a sentence: ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
+    """For example ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
     nodes: tuple[NodeVerdict, ...]
     swarm_message: str = ""
-    """The swarm's own message of the pending task."""
+    """The swarm's message for the pending task."""
     remedies: tuple[Remedy, ...] = ()
 
     @property
@@ -101,8 +101,10 @@ def placement(service: Service, snapshot: Snapshot, swarm_message: str = "") -> 
 
 
 def why_pending(subject: Task | Service, snapshot: Snapshot) -> Placement | None:
-    """Explains why a task, or a service's newest pending task, finds no node; returns ``None`` where nothing is pending
-    or the service is not known."""
+    """Explains why a task, or a service's newest pending task, cannot be scheduled.
+
+    Returns ``None`` if nothing is pending or the service is unknown.
+    """
     index = relations(snapshot)
     if isinstance(subject, Task):
         service = snapshot.services.get(subject.service_id)
@@ -152,7 +154,7 @@ def matches(service: Service, node: Node | None) -> bool:
 
 
 def is_replica(task: Task) -> bool:
-    """Tells whether a task counts as one of its service's replicas on its node: present, and not being stopped."""
+    """Returns whether a task counts as a replica on its node: present, and not being stopped."""
     return task.holds_resources and task.desired_state not in ENDED - {"complete"}
 
 
@@ -284,7 +286,7 @@ def _summary(verdicts: Sequence[NodeVerdict], constraints: Sequence[Constraint])
 
 
 def _reason(test: Test) -> str:
-    """Words a failed test as a predicate: ``is down``, ``has no free address in net``."""
+    """Phrases a failed test as a predicate: ``is down``, ``has no free address in net``."""
     verb = "is" if test.name in ("up", "availability") else "has"
     text = test.text.removeprefix("has ")
     return f"{verb} {text}"
@@ -305,7 +307,7 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns ``has it`` where a single constraint asks for something."""
+    """Returns the phrase for a node that meets the constraints: ``has it``, ``meets them``."""
     if not constraints:
         return ""
     if len(constraints) == 1:
@@ -348,7 +350,7 @@ class Limit(Struct, frozen=True):
     what: str
     """``memory``, ``cpu``, a kind of generic resource, ``addresses``, ``per node``, ``ports``."""
     more: int | None
-    """Tasks that it is enough for; ``None`` where that is not known."""
+    """Number of additional tasks that it allows; ``None`` if unknown."""
     text: str = ""
     """Free amount: ``244 free``, ``12.1 GiB free``, ``none reserved``."""
     by_node: tuple[int, ...] = ()
@@ -356,15 +358,15 @@ class Limit(Struct, frozen=True):
 
 
 class Capacity(Struct, frozen=True):
-    """Room for more tasks of one service."""
+    """Capacity for more tasks of one service."""
 
     nodes: tuple[Node, ...]
-    """Nodes that would take one more task now."""
+    """Nodes that could run one more task now."""
     of: int
     """Number of nodes."""
     limits: tuple[Limit, ...] = ()
     why: str = ""
-    """Reason why no node would take one: the summary of the placement."""
+    """The placement summary, if no node could run one."""
 
     @property
     def more(self) -> int | None:
@@ -424,7 +426,7 @@ def _limits(service: Service, nodes: tuple[Node, ...], index: Relations) -> Iter
 
 
 def _free_addresses(service: Service, index: Relations) -> Iterator[Limit]:
-    """Returns the limit by addresses, of the network that has the fewest free."""
+    """Yields the address limit of the network with the fewest free addresses."""
     free: list[tuple[int, str]] = []
     for network in index.networks_of(service):
         use = index.addresses(network) if network.is_swarm and network.driver == "overlay" else None

@@ -19,17 +19,18 @@ class PublishedAt(Struct, frozen=True):
     target: int
     """Port inside the container."""
     mode: str
-    """``ingress`` (every node answers), ``host`` (the nodes that run a task) or ``container`` (published by
-    a container that is not swarm's)."""
+    """``ingress`` (every node listens), ``host`` (the nodes that run a task) or ``container`` (published by a
+    standalone container).
+    """
     service_id: str = ""
     container_id: str = ""
     name: str = ""
     """Name of the service or container."""
     node_ids: tuple[str, ...] = ()
-    """Nodes on which it answers; empty means every node for ``ingress``, and none known for the others."""
+    """Nodes that listen on it; empty means every node for ``ingress``, and none known otherwise."""
     host_ip: str = ""
     conflict: str = ""
-    """Other claimant of the port, as a part of a sentence; empty without a conflict."""
+    """Describes what else uses the port; empty without a conflict."""
 
 
 def published(
@@ -38,8 +39,11 @@ def published(
     containers: Iterable[Container],
     nodes: Mapping[str, Node],
 ) -> tuple[PublishedAt, ...]:
-    """Collects all published ports, by number and protocol. ``containers`` are those that publish a port and are not
-    Swarm's; ``tasks_of`` needs only the services that publish in host mode."""
+    """Collects all published ports, sorted by number and protocol.
+
+    ``containers`` are the standalone containers that publish a port. ``tasks_of`` needs only the services that publish
+    in host mode.
+    """
     ports: list[PublishedAt] = []
     for service in services:
         for p in service.ports:
@@ -87,8 +91,11 @@ def _with_conflicts(ports: list[PublishedAt], nodes: Mapping[str, Node]) -> tupl
 
 
 def _clash(port: PublishedAt, other: PublishedAt) -> bool:
-    """Tells whether both claim the port on a common node. Two host-mode services clash even before their tasks run: the
-    scheduler keeps the second pending for as long as the nodes are taken."""
+    """Returns whether both use the port on the same node.
+
+    Two host-mode services clash even before their tasks run: the scheduler keeps the second pending while the nodes are
+    taken.
+    """
     if port.service_id and port.service_id == other.service_id:
         return False
     if port.mode == "ingress" or other.mode == "ingress":

@@ -14,11 +14,11 @@ _LABEL = "com.docker.compose."
 
 
 class Project(Value, frozen=True, kw_only=True):
-    """Containers with the same ``com.docker.compose.project``, but those of ``docker compose run``."""
+    """Containers with the same ``com.docker.compose.project``, except those of ``docker compose run``."""
 
     name: str
     containers: tuple[Container, ...]
-    """Each behind those that it depends on."""
+    """In dependency order."""
 
     @property
     def key(self) -> Key:
@@ -48,7 +48,7 @@ _PROJECTS: Memo[Mapping[str, Project]] = Memo()
 
 
 def is_plain(snapshot: Snapshot) -> bool:
-    """Tells whether the engine has answered and is in no swarm."""
+    """Returns whether the engine has responded and is not in a swarm."""
     return snapshot.engine is not None and not snapshot.in_swarm
 
 
@@ -60,7 +60,7 @@ def projects(snapshot: Snapshot) -> Mapping[str, Project]:
 
 
 def service_of(container: Container) -> str:
-    """Returns the service of the compose file that a container is of."""
+    """Returns a container's Compose service name."""
     return container.labels.get(f"{_LABEL}service", "") or container.name
 
 
@@ -73,7 +73,7 @@ def _grouped(containers: Iterable[Container]) -> Mapping[str, Project]:
 
 
 def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
-    """Sorts containers by name, each behind those of the services that its own depends on."""
+    """Sorts containers by name, each after those of the services it depends on."""
     named = sorted(containers, key=lambda one: (one.name, one.id))
     graph: TopologicalSorter[str] = TopologicalSorter()
     for container in named:

@@ -1,4 +1,4 @@
-"""Relations between the objects of a snapshot: indices that cost next to nothing when little changed."""
+"""Relations between the objects of a snapshot, as indices that are cheap to update."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from backends.state.addresses import AddressUse, address_use, rough_size
 from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt, published
 
-#: Networks up to which the addresses of all are counted; of more, those that ``Relations.fullness`` points to.
+#: Up to this many networks, all addresses are counted; with more, only on those that ``Relations.fullness`` singles
+#: out.
 FEW_NETWORKS = 50
 
 
@@ -35,16 +36,21 @@ class Users(Struct, frozen=True):
 
 
 class Relations:
-    """Indices of one snapshot; get one with ``relations(snapshot)``. Answers are tuples of the snapshot's own objects;
-    the same tuple again for as long as none of its members changed."""
+    """Indices of one snapshot; get one with ``relations(snapshot)``.
+
+    Results are tuples of the snapshot's own objects, and stay identical while none of their members changes.
+    """
 
     def __init__(self, snapshot: Snapshot) -> None:
         self.snapshot = snapshot
 
     @cached_property
     def node_names(self) -> Mapping[str, str]:
-        """Names of the nodes by ID, each once. Machines cloned from one image have the same, and so has the old entry
-        of one that joined anew: then the head of the ID is added, but not for the only one that is ready."""
+        """Unique node names by ID.
+
+        Cloned machines share a name, as do a rejoined node and its old entry. The short ID is then appended, except for
+        the only node of that name that is ready.
+        """
         nodes = self.snapshot.nodes.values()
         count, ready = Counter(one.name for one in nodes), Counter(one.name for one in nodes if one.state == "ready")
         plain = {one.id for one in nodes if count[one.name] == 1 or (one.state == "ready" and ready[one.name] == 1)}
@@ -69,8 +75,10 @@ class Relations:
         return self.snapshot.tasks.get(container.task_id)
 
     def task_name(self, task: Task) -> str:
-        """Returns the name as Docker's own tools write it: ``service.slot``, or ``service.node`` for global services;
-        of a task that only holds the place of a container on a network, that container's."""
+        """Returns the name as the docker CLI shows it: ``service.slot``, or ``service.node`` for global services.
+
+        A network attachment task gets the name of its container.
+        """
         if not task.service_id:
             container = self.snapshot.containers.get(task.container_id)
             return container.name if container is not None else f"container {task.container_id[:12] or task.id[:12]}"
@@ -93,7 +101,7 @@ class Relations:
     # -- containers -------------------------------------------------------------------------------------
 
     def containers_of(self, service_id: str) -> tuple[Container, ...]:
-        """Returns the containers of a service on the nodes that were asked, by name."""
+        """Returns the containers of a service on the nodes that were queried, by name."""
         return _OF_SERVICE.of(self.snapshot.containers, service_id) if service_id else ()
 
     def containers_on(self, node_id: str) -> tuple[Container, ...]:
@@ -116,7 +124,7 @@ class Relations:
         return _OF_STACK.of(self.snapshot.containers, stack) if stack else ()
 
     def container_of(self, task: Task) -> Container | None:
-        """Returns the container of a task, where its node was asked."""
+        """Returns the container of a task, if its node was queried."""
         if task.container_id in self.snapshot.containers:
             return self.snapshot.containers[task.container_id]
         containers = _OF_TASK.of(self.snapshot.containers, task.id)
@@ -189,8 +197,11 @@ class Relations:
 
     @property
     def fullness(self) -> Mapping[str, float]:
-        """Estimated part of its addresses that is used, by ID of each network with an IPv4 subnet. It tells for which
-        of a thousand networks ``addresses`` is worth its time. On a worker it lacks the containers of tasks."""
+        """Estimated fraction of addresses in use, by ID of each network with an IPv4 subnet.
+
+        It shows for which of a thousand networks ``addresses`` is worth computing. On a worker it omits the containers
+        of tasks.
+        """
         s = self.snapshot
 
         def build() -> dict[str, float]:
@@ -315,7 +326,7 @@ _TASKS_BY_NODE: Grouping[Task] = Grouping(
 )
 _TASKS_BY_NETWORK: Grouping[Task] = Grouping(lambda t: {a.network_id for a in t.networks}, _by_slot)
 _LIVE_TASKS: Grouping[Task] = Grouping(lambda t: () if t.is_over else [a.network_id for a in t.networks], _by_slot)
-# One for each question: a screen pays only for those that it asks.
+# One index per query, so that a screen pays only for those it uses.
 _ON_NODE: Grouping[Container] = Grouping(lambda c: (c.node_id,), _by_name)
 _OF_SERVICE: Grouping[Container] = Grouping(lambda c: (c.service_id,), _by_name)
 _OF_TASK: Grouping[Container] = Grouping(lambda c: (c.task_id,), _by_name)

@@ -15,10 +15,10 @@ from backends.state.wording import duration, listing, plural, short_image, times
 
 #: Window in seconds: a service is failing when fewer tasks run than wanted and one failed within it.
 FAILURE_WINDOW = 600.0
-#: Older tasks that the engine keeps of each replica by default: of one that fails again and again there were more.
+#: Old tasks that the engine keeps per replica by default; a replica that keeps failing has had more.
 TASK_HISTORY = 4
-#: Seconds that a replica must run to count as recovered after a failure: one that ends a moment after each start would
-#: else be healthy and failing in turns.
+#: Seconds that a replica must run to count as recovered. Otherwise one that exits shortly after each start would flap
+#: between healthy and failing.
 SETTLING = 30.0
 #: A restart delay of this many seconds or more is a schedule: the task is meant to exit and to run again later.
 SCHEDULE_DELAY = 30.0
@@ -53,9 +53,9 @@ class ServiceHealth(Struct, frozen=True):
     running: int
     wanted: int
     reason: str = ""
-    """Part of a sentence: ``1 of 4 replicas runs; slots 2, 3 and 4 have failed 17 times in 10 min``."""
+    """For example ``1 of 4 replicas runs; slots 2, 3 and 4 have failed 17 times in 10 min``."""
     error: str = ""
-    """Whole text of the newest failure, or the reason why a task is pending."""
+    """Full error of the newest failure, or the reason why a task is pending."""
     failures: int = 0
     """Tasks that failed within ten minutes."""
     at_least: bool = False
@@ -79,8 +79,10 @@ class ServiceHealth(Struct, frozen=True):
 
 
 def task_word(task: Task, node: Node | None = None) -> str:
-    """Returns a task's state in the words of the lists. ``node`` is the task's node: while it is down, the last
-    reported state may be outdated."""
+    """Returns a task's state as the lists show it.
+
+    ``node`` is the task's node: while it is down, the last reported state may be outdated.
+    """
     if task.is_over:
         return {
             "complete": "complete",
@@ -98,7 +100,7 @@ def task_word(task: Task, node: Node | None = None) -> str:
 
 
 def _is_desired(task: Task) -> bool:
-    """Tells whether the swarm wants the task to run (or a job's task to complete)."""
+    """Returns whether the swarm wants the task to run (or a job's task to complete)."""
     return task.desired_state not in ("shutdown", "remove")
 
 
@@ -133,10 +135,10 @@ def service_health(
     *,
     counts_newer: bool = False,
 ) -> ServiceHealth:
-    """Judges a service by its tasks, or, where they are not listed (``None``), by the engine's counts.
+    """Evaluates a service from its tasks or, if they are not listed (``None``), from the engine's counts.
 
-    ``counts_newer`` says that the counts were read after the tasks; they then decide how many run, except that the
-    engine also counts tasks last reported by a node that is down. ``now`` is in seconds since the epoch.
+    ``counts_newer`` means that the counts were read after the tasks. They then decide how many are running, except that
+    the engine also counts tasks last reported by a node that is down. ``now`` is in seconds since the epoch.
     """
     slots = slots_of(tasks, nodes, now) if tasks is not None else ()
     running = service.running
@@ -178,7 +180,7 @@ def service_health(
     count = f"{running} of {wanted} replicas"
     if running < wanted and (done := len(completed_tasks(service, tasks or (), nodes))) and running + done >= wanted:
         return _one_shot(base, service, done)
-    # The oldest kept failure is not the first one where older ones were dropped, and moves with each new one.
+    # If older failures were dropped, the oldest remaining one is not the first, and changes with each new failure.
     first = _failed_at(failed[0]) if failed and not at_least else None
     if running < wanted and failed:
         details = _describe_failures(slots, failed, at_least, nodes)
@@ -223,7 +225,7 @@ class ExitLoop(Struct, frozen=True):
 
 
 def restarts_immediately(service: Service) -> bool:
-    """Tells whether the tasks of a service are meant to stay up: one that exits with 0 is replaced without a pause."""
+    """Returns whether a service's tasks are meant to stay up: one that exits with 0 is replaced without delay."""
     return not service.is_job and service.restart.condition == "any" and service.restart.delay < SCHEDULE_DELAY
 
 
@@ -256,10 +258,11 @@ def exit_loop(
 
 
 def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> bool:
-    """Tells whether a rollback has no task left to replace, and Swarm may never mark it as completed.
+    """Returns whether a rollback has no task left to replace, yet Swarm may never mark it as completed.
 
-    Only swarmkit's updater does that. It never runs for a job, and for a global service only if a task stays on an
-    active node; one that became active later does not start it."""
+    Only swarmkit's updater does that. It never runs for a job, and for a global service only if a task remains on an
+    active node; a node that became active later does not start it.
+    """
     update = service.update
     if update is None or update.state != "rollback_started" or service.mode is Mode.REPLICATED:
         return False
@@ -296,7 +299,7 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
 
 
 def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth:
-    """Judges a service whose missing replicas have all completed."""
+    """Evaluates a service whose missing replicas have all completed."""
     reason = f"{min(done, base.wanted)} of {base.wanted} completed"
     scheduled = any(slot.current is not None and slot.current.desired_state == "ready" for slot in base.slots)
     if scheduled:
@@ -312,7 +315,7 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
 def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
     """Returns the time at which the last replica that failed repeatedly counts as recovered; ``None`` where none is
     settling."""
-    # Also of a task that did not run yet when it was read: newer counts say that it does.
+    # Includes tasks that were not running yet when read: newer counts show that they are.
     ids = {t.id for t in failed}
     again = (s.current for s in slots if s.failures > 1 and s.current and any(t.id in ids for t in s.past))
     starts = (task.since for task in again if task.state == "running" or _is_desired(task))
@@ -365,7 +368,7 @@ def _describe_failures(
 
 
 def _slots_subject(slots: Sequence[SlotHealth], nodes: Mapping[str, Node]) -> str:
-    """``slots 1 and 2 have``, ``on worker-1 it has``."""
+    """Returns a subject and verb for the slots: ``slots 1 and 2 have``, ``on worker-1 it has``."""
     if not slots:
         return "it has"
     if slots[0].slot:

@@ -1,4 +1,4 @@
-"""State words and their colour classes: one list for everything."""
+"""State words and their colour classes, shared by all views."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The newest snapshot and the history of events; all inputs pass through here."""
+"""Holds the latest snapshot and the event history; all inputs pass through here."""
 
 from __future__ import annotations
 
@@ -20,11 +20,12 @@ _ORDER = attrgetter("order")
 
 
 def identity(event: Event) -> int:
-    """Returns the key by which reports of different engines are the same event: the moment, the object, the action.
-    Marks and derived events have a source of their own. A hash keeps nothing of the event alive.
+    """Returns a key that is equal for the same event reported by different engines: time, object and action.
 
-    Each manager reports the swarm's objects: additions and changes with the object's own time, but removals with its
-    present time (moby's ``eventTimestamp``). An ID is removed only once, so the moment does not count.
+    Markers and derived events have their own source. A hash is used so that the event is not kept alive.
+
+    Each manager reports swarm objects: additions and changes with the object's own time, but removals with the
+    manager's current time (moby's ``eventTimestamp``). An ID is removed only once, so the time is ignored for removals.
     """
     if event.scope == "swarm" and event.action == "remove":
         return hash((event.id, event.type, event.source))
@@ -35,19 +36,20 @@ class EventRing:
     """Implements ``backends.api.EventLog``. Keeps the newest ``capacity`` events by time."""
 
     def __init__(self, capacity: int = 5000, memory: int = 2048) -> None:
-        """``memory`` is the least number of identities remembered to drop duplicates; more than an engine replays
-        (256)."""
+        """``memory`` is the minimum number of identities remembered for deduplication; more than an engine replays
+        (256).
+        """
         self._capacity = capacity
         self._total = 0
         self._ordered: list[Event] = []
-        """By time; those of the same moment as they arrived."""
+        """Sorted by time, with ties in order of arrival."""
         self._arrived: deque[Event] = deque(maxlen=capacity)
         self._memory = max(capacity, memory)
         self._seen: set[int] = set()
         self._seen_before: set[int] = set()
         """What ``_seen`` had when it was last full."""
         self._unindexed: deque[Event] = deque(maxlen=self._memory)
-        """Events that are not in ``_seen`` yet: as long as each is newer than all before it, nobody asks."""
+        """Events not yet in ``_seen``, which is not consulted as long as each event is newer than all before it."""
         self._newest = 0.0
         self._last_late = 0
         """``total`` after the last event that did not arrive in order."""
@@ -57,7 +59,7 @@ class EventRing:
         return self._total
 
     def has(self, event: Event) -> bool:
-        """Tells whether this event was added before, as far back as is remembered."""
+        """Returns whether this event was already added, as far back as is remembered."""
         if event.time > self._newest and event.action != "remove":
             return False
         if self._unindexed:
@@ -68,7 +70,7 @@ class EventRing:
         return (key := identity(event)) in self._seen or key in self._seen_before
 
     def add(self, events: Iterable[Event]) -> int:
-        """Adds the new ones; returns their number."""
+        """Adds the events that are new; returns how many."""
         ordered, added = self._ordered, 0
         for event in events:
             if self.has(event):
@@ -84,7 +86,7 @@ class EventRing:
             self._arrived.append(event)
             self._unindexed.append(event)
         self._total += added
-        # Cut in steps: dropping the first of a long list one by one would move it each time.
+        # Trim in batches: removing the first item one at a time would shift the whole list each time.
         if len(self._ordered) > self._capacity + self._capacity // 50:
             del self._ordered[: len(self._ordered) - self._capacity]
         return added
@@ -109,7 +111,10 @@ _log = logging.getLogger(__name__)
 
 
 class Store:
-    """Current state: folds inputs of any number of engines, and tells listeners what changed. Used from one thread."""
+    """Current state: folds inputs from any number of engines and notifies listeners of changes.
+
+    Used from one thread.
+    """
 
     def __init__(self, snapshot: Snapshot = EMPTY, *, capacity: int = 5000) -> None:
         """``capacity`` is the number of events that are kept."""
@@ -129,14 +134,14 @@ class Store:
         return folded
 
     def update_load(self, load: Mapping[str, NodeLoad]) -> None:
-        """Takes new figures of some nodes. One that has neither figures nor a problem is dropped: it has left."""
+        """Stores new metrics for some nodes. A node with neither metrics nor a problem has left, and is dropped."""
         merged = {**self.snapshot.load, **load}
         merged = {node_id: node_load for node_id, node_load in merged.items() if node_load.at or node_load.problem}
         self.snapshot = replace(self.snapshot, load=MappingProxyType(merged))
         self.notify(Changes(load=True))
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
-        """Calls ``listener`` after each change; returns a function that ends this."""
+        """Calls ``listener`` after each change; returns a function that unsubscribes it."""
         self._listeners.append(listener)
 
         def unsubscribe() -> None:
@@ -151,10 +156,10 @@ class Store:
         return batch if len(new) == len(batch.events) else replace(batch, events=new)
 
     def notify(self, changes: Changes) -> None:
-        """Tells listeners of a change, also of one outside the snapshot."""
+        """Notifies listeners of a change, which may also be outside the snapshot."""
         for listener in tuple(self._listeners):
             try:
                 listener(changes)
             except Exception:
-                # A broken listener must not keep the others, or the next input, from being served.
+                # A broken listener must not block the others, or the next input.
                 _log.exception("a listener failed on a change")

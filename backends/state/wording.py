@@ -1,4 +1,4 @@
-"""Building blocks of sentences about a swarm."""
+"""Formatting helpers for messages about a swarm."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ EXIT_MEANINGS = {
 
 
 def listing(words: Sequence[str], max_items: int = 4) -> str:
-    """Joins words: ``a``, ``a and b``, ``a, b and c``; beyond ``most``: ``a, b, c and 7 more``."""
+    """Joins words: ``a``, ``a and b``, ``a, b and c``; beyond ``max_items``: ``a, b, c and 7 more``."""
     if len(words) > max_items:
         words = [*words[: max_items - 1], f"{len(words) - max_items + 1} more"]
     if len(words) < 2:
@@ -58,7 +58,7 @@ def image_change(old: str, new: str) -> str:
 
 
 def truncate_at_difference(old: str, new: str, width: int) -> tuple[str, str]:
-    """Two texts in at most ``width`` characters each, cut so that their first difference shows."""
+    """Truncates two texts to ``width`` characters each, so that their first difference stays visible."""
     if max(len(old), len(new)) <= width:
         return old, new
     common = next((i for i, (a, b) in enumerate(zip(old, new, strict=False)) if a != b), min(len(old), len(new)))

@@ -1,1 +1,1 @@
-"""Why A cannot reach B: every hop between them, tested from A's own network."""
+"""Finds out why A cannot reach B by testing every hop from A's own network namespace."""

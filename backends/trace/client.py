@@ -1,4 +1,4 @@
-"""Hop "client": what the programs of the source really do, beside what they should."""
+"""Hop "client": compares what the source's processes actually connect to with what they should."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Judges the connections and the settings of the client. It only speaks where the way itself is well."""
+    """Checks the client's connections and settings. Its faults count only if the path itself works."""
     inside = pair.evidence.view.containers.get(pair.a.id)
     if inside is None:
         return unknown(CLIENT, "could not be read in its container") if pair.a.id else passed(CLIENT, "a node itself")
@@ -81,7 +81,7 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _restart_command(pair: Pair) -> tuple[str, str]:
-    """Returns the command that starts the client anew, and where to run it."""
+    """Returns the command that restarts the client, and where to run it."""
     service = pair.evidence.source.service
     if service is not None:
         return command_line("docker service update --force", service.name), ""
@@ -94,7 +94,7 @@ def _live_addresses(pair: Pair) -> set[str]:
 
 
 def _idle(pair: Pair) -> Iterator[NetworkFault]:
-    """Finds connections that the client holds for open, and the load balancer has forgotten."""
+    """Finds connections that are open in the client but have expired in the load balancer."""
     for network in pair.networks:
         balancer = pair.evidence.view.balancers.get((pair.a.node_id, network.id))
         if balancer is None or not balancer.balances:
@@ -118,7 +118,7 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
 
 
 def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
-    """Finds a proxy that gets the requests in place of the target."""
+    """Finds a proxy that receives requests meant for the target."""
     if pair.port in _NO_HTTP or pair.evidence.protocol != "tcp":
         return
     settings = pair.evidence.view.containers[pair.a.id].environment

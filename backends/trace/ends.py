@@ -1,4 +1,4 @@
-"""The two ends of a trace: containers, nodes, or an address outside of the swarm."""
+"""The two ends of a trace: containers, nodes, or an external address."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from dataclasses import dataclass, field, replace
 from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snapshot, Task
 from backends.state.relations import relations
 
-#: Networks without addresses of their own. On the first, containers have those of their node.
+#: Networks without their own addresses. On the first, containers use their node's.
 _HOST, _NONE = "host", "none"
-#: States of tasks that their node has taken up, and that do not run yet.
+#: States of tasks that their node has accepted but that are not running yet.
 STARTING_STATES = ("preparing", "starting")
 
 
 @dataclass(frozen=True, slots=True)
 class TraceEndpoint:
-    """One place where packets leave or arrive: a container, or a node itself."""
+    """Where packets are sent or received: a container, or a node itself."""
 
     name: str
     node_id: str
@@ -29,7 +29,7 @@ class TraceEndpoint:
 
 @dataclass(frozen=True, slots=True)
 class TraceEnd:
-    """One end as it was meant."""
+    """Source or target of a trace, as the user specified it."""
 
     name: str
     key: Key | None = None
@@ -38,20 +38,20 @@ class TraceEnd:
     service: Service | None = None
     """Its service; for a port of a node, the one that publishes it."""
     networks: tuple[Network, ...] = ()
-    """Networks that it is on, or would be once it runs; without the one for published ports."""
+    """Networks that it is on, or will be on once it runs, excluding ingress."""
     host: str = ""
-    """Name or address, for an end outside of the swarm."""
+    """Name or address of an external end."""
     backends: tuple[TraceEndpoint, ...] = ()
-    """Containers that a published port of a node leads to."""
+    """Containers behind a published port of a node."""
 
     @property
     def is_node(self) -> bool:
-        """True for the machine itself, and for what runs in its network."""
+        """True for a node, and for anything on the host network."""
         return bool(self.endpoints) and not any(endpoint.id for endpoint in self.endpoints)
 
 
 def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
-    """Returns an object of the swarm as an end. Raises ``LookupError`` with a sentence where it has gone."""
+    """Returns a swarm object as a trace end. Raises ``LookupError`` with a message if it no longer exists."""
     index = relations(snapshot)
     if key.id not in getattr(snapshot, f"{key.kind.value}s"):
         raise LookupError(f"The {key.kind.value} is gone.")
@@ -77,7 +77,7 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
     container = snapshot.containers[key.id]
     if container.task_id in snapshot.tasks:
         return replace(end_of(snapshot, Key(Kind.TASK, container.task_id)), key=key)
-    # One may live in the network of another, as sidecars do.
+    # It may share another container's namespace, as sidecars do.
     owner = snapshot.containers.get(container.network_mode.removeprefix("container:"), container)
     attached = _networks_of(snapshot, owner)
     addresses = {network.id: address for network, address in attached if address}
@@ -89,7 +89,7 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
 
 
 def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> TraceEnd:
-    """Returns a port of a node as an end; without a node, of all on which it is published. Raises ``LookupError``."""
+    """Returns a node's port as a trace end; without a node, on all nodes that publish it. Raises ``LookupError``."""
     ports = [one for one in relations(snapshot).ports if (one.port, one.protocol) == (port, protocol)]
     nodes = [node_id]
     if not node_id:
@@ -128,7 +128,7 @@ def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> Tra
 
 
 def _distinct(endpoints: list[TraceEndpoint]) -> tuple[TraceEndpoint, ...]:
-    """Tells tasks of a global service apart where nodes have the same name."""
+    """Disambiguates tasks of a global service on nodes with the same name."""
     count = Counter(one.name for one in endpoints)
     return tuple(
         one if count[one.name] == 1 else replace(one, name=f"{one.name} ({one.node_id[:12]})") for one in endpoints
@@ -147,21 +147,23 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
     name = relations(snapshot).task_name(task)
     if any(one.network_name == _HOST for one in task.networks):
         return _of_node(snapshot, name, task.node_id)
-    # The swarm does not know the addresses that a node's own driver gives out, as macvlan does.
+    # The swarm does not know addresses assigned by a node-local driver such as macvlan.
     addresses = {one.network_id: "".join(one.addresses[:1]).partition("/")[0] for one in task.networks}
     return TraceEndpoint(name, task.node_id, task.container_id, addresses)
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
-    """Returns a node, or what runs in its network. On its bridges it has the gateway's address, which not every engine
-    tells: then the subnet stands for it."""
+    """Returns the endpoint of a node, or of something on its host network.
+
+    On its bridges it has the gateway address; if the engine does not report that, the subnet is used instead.
+    """
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}
     return TraceEndpoint(name, node_id, "", addresses)
 
 
 def _networks_of(snapshot: Snapshot, container: Container) -> list[tuple[Network, str]]:
-    """Returns the networks of a container with its address on each. A local network is its node's own."""
+    """Returns a container's networks with its address on each. Local networks are looked up on its node."""
     attached = []
     for attachment in container.networks:
         network = snapshot.networks.get(attachment.network_id) or next(

@@ -1,4 +1,4 @@
-"""The report of a trace, from its evidence. Pure."""
+"""Builds the report of a trace from its evidence. Pure functions."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.trace.evidence import Evidence
 from backends.trace.pair import HopOutcome, Pair, failed, pairs_of
 from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 
-#: Hops into a container, in the order of the way.
+#: Checks for the hops to a container, in path order.
 _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
     network.check,
     names.check,
@@ -30,7 +30,7 @@ _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
     target.check_listener,
     client.check,
 )
-#: Milliseconds for a packet there and back from which on it is said to be slow.
+#: Round trip time in milliseconds above which a path is reported as slow.
 _SLOW = 100.0
 _BETWEEN_NODES = frozenset(
     {
@@ -44,7 +44,7 @@ _BETWEEN_NODES = frozenset(
 
 
 def report(evidence: Evidence) -> TraceReport:
-    """Judges all ways, and tells of the worst."""
+    """Evaluates all paths and reports the worst first."""
     checks = outside.checks_for(evidence) or _CONTAINER_CHECKS
     paths = [_evaluate_path(pair, checks) for pair in pairs_of(evidence)]
     paths = paths or [_not_running(evidence)]
@@ -58,7 +58,7 @@ def report(evidence: Evidence) -> TraceReport:
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
-    """Goes along one way. What lies behind a failed hop is unknown, never failed; so is all behind a dead node."""
+    """Evaluates the hops of one path. Hops after a failed hop or a dead node are unknown, never failed."""
     hops: list[TraceHop] = []
     root_fault = path.unreachable_node_fault(pair)
     for check in checks:
@@ -72,7 +72,7 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
 
 
 def _not_running(evidence: Evidence) -> TracedPath:
-    """Returns why there is nobody to try it from."""
+    """Explains why the source has no running replica to test from."""
     pair = Pair(
         replace(evidence, target=evidence.source),
         TraceEndpoint(evidence.source.name, ""),
@@ -101,7 +101,7 @@ def _summary(draft: TraceReport) -> str:
 
 
 def _also(draft: TraceReport, evidence: Evidence) -> str:
-    """Tells what else suffers, and which ways are well: that narrows it down."""
+    """Lists what else is affected and which paths work, which narrows down the cause."""
     fault = draft.fault
     if fault is None:
         return ""
@@ -123,7 +123,7 @@ def _also(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns other services that talk over the same two nodes."""
+    """Returns other services that communicate between the same two nodes."""
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(
         (endpoint.node_id for endpoint in evidence.source.endpoints if endpoint.name == first.source), ""

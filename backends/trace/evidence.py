@@ -1,4 +1,4 @@
-"""Tests from the networks of both ends, and what they gave."""
+"""Runs tests from the network namespaces of both ends and collects the results."""
 
 from __future__ import annotations
 
@@ -20,28 +20,27 @@ from backends.state.relations import relations
 from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint
 
 _Response = TypeVar("_Found", bound=msgspec.Struct)
-#: Seconds for which calls of a client are noted: first, once it has called in vain, and if it does so each minute.
+#: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
 _WATCH_SHORT, _WATCH_MEDIUM, _WATCH_LONG = 0.5, 0.8, 4.0
-#: Bytes of a small packet, and sizes among which the largest that passes is looked for.
+#: Size of a small packet, and the sizes tried to find the path MTU, in bytes.
 SMALL = 84
 _SIZES = (576, 1000, 1200, 1300, 1350, 1372, 1400, 1422)
-#: Packets by which it shows that some are lost, and those by which it is measured.
+#: Number of pings to detect packet loss, and to measure it.
 _FEW, _MANY = 10, 100
-#: Ports that are tested where none was asked for.
+#: Maximum number of ports tested if none was given.
 _MAX_PORTS = 6
-#: Replicas of either end that are tested: a service may have thousands.
+#: Maximum number of replicas tested at each end: a service may have thousands.
 MAX_REPLICAS = 40
-#: Other nodes from which a target that is not reached is tried.
+#: Maximum number of other nodes from which an unreachable target is tested.
 _MAX_OTHER_NODES = 6
-#: Address at which a container calls itself.
 LOOPBACK = "127.0.0.1"
-#: Begins the name of a node's load balancer for published ports, where that is what packets leave.
+#: Name prefix for a node's ingress load balancer when it is the source of a test.
 MESH = "the mesh of "
 
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """All that was seen. Spots are named by their names."""
+    """Results of all tests. Endpoints are keyed by name."""
 
     view: NetworkState
     source: TraceEnd
@@ -49,28 +48,28 @@ class Evidence:
     ports: tuple[int, ...] = ()
     protocol: str = "tcp"
     lookups: Mapping[tuple[str, str], responses.LookupResult] = field(default_factory=dict)
-    """By spot and name."""
+    """By endpoint and name."""
     routes: Mapping[tuple[str, str], responses.KernelRoute] = field(default_factory=dict)
-    """By spot and address."""
+    """By endpoint and address."""
     connected: Mapping[tuple[str, str, int], responses.ConnectResult] = field(default_factory=dict)
-    """By spot, address and port."""
+    """By endpoint, address and port."""
     pinged: Mapping[tuple[str, str, int], responses.PingResult] = field(default_factory=dict)
-    """By spot, address and size."""
+    """By endpoint, address and size."""
     attempts: Mapping[str, responses.ConnectAttempts] = field(default_factory=dict)
-    """Whom the programs of a spot called meanwhile."""
+    """Connection attempts that an endpoint's processes made during the trace."""
     sniffed: Mapping[str, responses.SniffResult] = field(default_factory=dict)
-    """By the ID of a node: packets of overlays while a silent way was tried again."""
+    """Overlay packets seen while a failing path was retested, by node ID."""
     after: Mapping[str, responses.ContainerNetState] = field(default_factory=dict)
-    """Containers of the target as they were after the tests, by ID."""
+    """State of the target's containers after the tests, by ID."""
     rules: Mapping[str, responses.Rules] = field(default_factory=dict)
-    """Packet filters after a failure, by the ID of a container or node."""
+    """Firewall rules after a failure, by container or node ID."""
     port_checks: Mapping[tuple[str, str, str], str] = field(default_factory=dict)
-    """What became of packets to the swarm's own ports, by both nodes and port: tried where a name is not found."""
+    """Results for the swarm's own ports, by both nodes and the port; tested if a name does not resolve."""
     elsewhere: Mapping[str, bool] = field(default_factory=dict)
-    """Whether others on the target's network reach it, by "NAME on NODE": tried after a failure."""
+    """Whether others on the target's network reach it, by "NAME on NODE"; tested after a failure."""
 
     def size(self, endpoint: TraceEndpoint, address: str) -> int:
-        """Returns the size of the largest packet that a spot sends to an address; 0 where it is not known."""
+        """Returns the MTU of an endpoint's route to an address; 0 if unknown."""
         return _size(self.view, self.routes, endpoint, address)
 
     def ping(self, endpoint: TraceEndpoint, address: str, *, full_size: bool = False) -> responses.PingResult | None:
@@ -96,14 +95,14 @@ def common(source: TraceEndpoint, target: TraceEndpoint) -> list[str]:
 
 
 def virtual(service: Service | None, networks: Collection[str]) -> list[str]:
-    """Returns the virtual addresses of a service on some networks."""
+    """Returns a service's virtual IPs on the given networks."""
     if service is None or service.endpoint_mode != "vip":
         return []
     return [one.address.partition("/")[0] for one in service.virtual_ips if one.network_id in networks]
 
 
 def names_of(end: TraceEnd) -> list[str]:
-    """Returns the names by which programs call an end."""
+    """Returns the DNS names that clients use for an end."""
     if end.host or end.is_node:
         return [end.host] if end.host and not is_address(end.host) else []
     if end.service is not None:
@@ -133,7 +132,7 @@ class Tester:
         self._elsewhere: dict[str, bool] = {}
 
     async def evidence(self) -> Evidence:
-        """Reads both ends, tries all ways, and looks closer at what has failed. Never raises ``BackendError``."""
+        """Reads both ends, tests all paths and investigates failures. Never raises ``BackendError``."""
         networks = {one.id: one for end in (self._source, self._target) for one in end.networks}
         networks |= {one.id: one for one in self._cluster.snapshot.networks.values() if one.ingress}
         endpoints = [*self._from, *self._to, *self._target.backends[:MAX_REPLICAS]]
@@ -198,15 +197,16 @@ class Tester:
         return sorted(node_ids - set(nodes))[:_MAX_OTHER_NODES]
 
     def _target_nodes(self) -> set[str]:
-        """Returns the nodes on which the target runs, or else is about to."""
+        """Returns the nodes on which the target is running, or else starting."""
         service = self._target.service
         tasks = relations(self._cluster.snapshot).tasks_of(service.id) if service is not None else ()
         starting = {task.node_id for task in tasks if task.state in STARTING_STATES and task.desired_state == "running"}
         return {endpoint.node_id for endpoint in self._to} or starting
 
     def _chosen_ports(self) -> tuple[int, ...]:
-        """Returns the port asked for, else those that the target listens on, else those that it publishes; of UDP where
-        there is none of TCP."""
+        """Returns the requested port, else the target's listening ports, else its published ones; UDP if it has
+        no TCP.
+        """
         if self._port:
             return (self._port,)
         inside = [self._view.containers[endpoint.id] for endpoint in self._to if endpoint.id in self._view.containers]
@@ -222,7 +222,7 @@ class Tester:
         return ()
 
     async def _try_gossip(self, sources: Collection[str], targets: set[str]) -> None:
-        """Tries the port by which nodes tell each other of names and addresses: without it all goes on for a while."""
+        """Tests the gossip port; if it is blocked, everything else keeps working for a while."""
         view = self._view
         pairs = [(node, [view.address(other) for other in targets - {node} if view.address(other)]) for node in sources]
         endpoints = [
@@ -231,7 +231,7 @@ class Tester:
         await asyncio.gather(*(self._connect(endpoint, hosts, (GOSSIP_PORT,), 1.0) for endpoint, hosts in endpoints))
 
     async def _try_mesh(self) -> None:
-        """Tries the way from the load balancer of a node to the tasks behind its published port."""
+        """Tests the path from a node's ingress load balancer to the tasks behind its published port."""
         ingress = next((id for id, one in self._cluster.snapshot.networks.items() if one.ingress), "")
         hosts = [
             endpoint.addresses[ingress]
@@ -249,7 +249,7 @@ class Tester:
                 self._lookups[endpoint.name, named.name] = named
 
     async def _try_from(self, endpoint: TraceEndpoint) -> None:
-        """Tries ports and sizes from one spot."""
+        """Tests ports and packet sizes from one endpoint."""
         hosts = self._hosts(endpoint)
         if not hosts:
             return
@@ -260,7 +260,7 @@ class Tester:
         await asyncio.gather(self._connect(endpoint, hosts, self._ports), self._ping(endpoint, hosts, sizes, count))
 
     def _hosts(self, endpoint: TraceEndpoint) -> list[str]:
-        """Returns the addresses at which a spot reaches the target: virtual ones, then those of its replicas."""
+        """Returns the target's addresses as seen from an endpoint: virtual IPs, then those of its replicas."""
         target = self._target
         if target.host:
             named = self._lookups.get((endpoint.name, target.host))
@@ -298,7 +298,7 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns the sources whose programs have ever called in vain, or do so once a minute."""
+        """Returns the sources that have ever had a failed connection attempt, or that have one every minute."""
         sources = []
         for endpoint in self._from:
             inside = self._view.containers.get(endpoint.id, responses.ContainerNetState())
@@ -307,8 +307,7 @@ class Tester:
         return sources[:8]
 
     async def _investigate(self) -> None:
-        """Looks at the target once more, and for a silent way at what leaves and reaches the nodes; where programs of
-        the source have called in vain, longer at whom they call."""
+        """Rereads the target, sniffs both nodes of a failing path, and watches failing clients for longer."""
         failing = any(one.result != "open" for one in self._connected.values())
         losing = any(one.lost for one in self._pinged.values())
         source_nodes = {endpoint.node_id for endpoint in self._from}
@@ -323,7 +322,7 @@ class Tester:
         work += [self._read_again(endpoint) for endpoint in self._to if endpoint.id]
         work.append(self._retest_and_sniff())
         if any(port == GOSSIP_PORT and one.result != "open" for (_, _, port), one in self._connected.items()):
-            # Other nodes tell one that is off from one that is cut off.
+            # Testing from other nodes distinguishes a node that is down from a partition.
             work.append(self._try_gossip(set(self._view.nodes) - source_nodes, self._target_nodes()))
         if any(one.result == "no such name" for one in self._lookups.values()) and self._to:
             work.append(self._try_ports())
@@ -335,11 +334,11 @@ class Tester:
         await asyncio.gather(*work)
 
     async def _try_ports(self) -> None:
-        """Tries the ports that the nodes need between themselves."""
+        """Tests the swarm ports between the nodes."""
         self._port_checks = await ports_between(self._cluster, self._view, retry=False)
 
     async def _try_elsewhere(self) -> None:
-        """Tries the target from other containers on its network, one on each node: is it the node, or the target?"""
+        """Tests the target from one other container per node, to tell a node problem from a target problem."""
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
         if target is None or not self._ports:
@@ -364,7 +363,7 @@ class Tester:
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
-        """Reads a target after the tests; a listener that does not accept what came once more, since it may be busy."""
+        """Reads a target after the tests; retries while a listener has a backlog, since it may just be busy."""
         for _ in range(3):
             state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")
             if not any(one.waiting for one in state.sockets if one.state == "listening"):
@@ -372,14 +371,14 @@ class Tester:
             await asyncio.sleep(0.3)
         refusing = {port for (_, host, port), one in self._connected.items() if one.result == "refused"}
         if refusing & {one.port for one in state.sockets if one.state == "listening"}:
-            await self._connect(endpoint, [LOOPBACK], self._ports, 0.5)  # it may listen on IPv6 alone
+            await self._connect(endpoint, [LOOPBACK], self._ports, 0.5)  # it may listen on IPv6 only
 
     async def _read_rules(self, endpoint: TraceEndpoint) -> None:
-        """Reads the packet filter of a node or container after the tests: its counters tell which rules they met."""
+        """Reads a node's or container's firewall rules after the tests; the counters show which rules matched."""
         self._rules[endpoint.id or endpoint.node_id] = await self._request(endpoint, responses.Rules, "rules")
 
     async def _retest_and_sniff(self) -> None:
-        """Tries a way that fails, or loses packets, again, while its nodes tell which packets leave and come."""
+        """Retests a failing or lossy path while both nodes record the packets that leave and arrive."""
         failing = next(
             (
                 (a, b, address)
@@ -423,7 +422,7 @@ class Tester:
     async def _request(
         self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: object
     ) -> _Response:
-        """Returns an answer from a spot's network, an empty one where there is none."""
+        """Sends a request to an endpoint's namespace; returns an empty response on failure."""
         if endpoint.node_id in self._inaccessible:
             return kind()
         return await self._inside.request(endpoint.node_id, kind, do, at=endpoint.id, limit=limit, **values) or kind()

@@ -1,4 +1,4 @@
-"""Hop "name": what the client's resolver answers, against what the swarm means."""
+"""Hop "name": compares the answer of the client's resolver with the swarm's state."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from backends.trace.network import DEFAULT_BRIDGE
 from backends.trace.pair import HopOutcome, Pair, failed, passed, unknown
 
 NAME = "name"
-#: Port by which word of names goes from node to node.
+#: Port over which DNS records are gossiped.
 _GOSSIP_UDP = f"{GOSSIP_PORT} udp"
-#: Docker's own name server in each container.
+#: Docker's embedded DNS server.
 _DOCKER_DNS = "127.0.0.11"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Judges the answer to the target's name."""
+    """Checks the DNS answer for the target's name."""
     if pair.target.is_node or not pair.a.id:
         return passed(NAME, "not needed: it is called by its address")
     return check_answer(pair, pair.target.service.name if pair.target.service is not None else pair.target.name)
 
 
 def check_answer(pair: Pair, name: str) -> HopOutcome:
-    """Judges the answer to one of the target's names."""
+    """Checks the DNS answer for one of the target's names."""
     answer = pair.evidence.lookups.get((pair.a.name, name))
     if answer is None:
         return unknown(NAME, "could not be asked in its network")
@@ -93,7 +93,7 @@ def _unexpected_fault(
 
 
 def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
-    """Returns why a name is not answered."""
+    """Returns why a name does not resolve."""
     node, inside = pair.node(pair.a), pair.evidence.view.containers.get(pair.a.id)
     servers = inside.servers if inside is not None else ()
     if hung := next(pair.known_faults(FaultCause.ENGINE_HUNG), None):

@@ -1,4 +1,4 @@
-"""Hop "network": one that both ends are on, with interfaces and routes that lead there."""
+"""Hop "network": both ends share a network, with working interfaces and routes."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed
 
 NETWORK = "network"
 _ROUTED = frozenset({"macvlan", "ipvlan"})
-#: The network of containers that were given none: they know no names there.
+#: The default bridge network, which has no DNS for containers.
 DEFAULT_BRIDGE = "bridge"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Judges whether both ends are on one network."""
+    """Checks that both ends share a network."""
     if fault := without_subnet(pair):
         return failed(NETWORK, fault)
     if pair.networks:
@@ -47,7 +47,7 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns the fault of an end whose interface on a network is off, or gone."""
+    """Returns the fault for an end whose interface on a network is down or missing."""
     for endpoint in filter(None, (pair.a, pair.b)):
         container, address = pair.evidence.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
         if container is None or not container.interfaces or not address:
@@ -56,7 +56,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
         if own is not None and own.up and own.plugged:
             continue
         if own is not None and own.up:
-            return pair.overlay_interface_fault(address)  # its other end is off
+            return pair.overlay_interface_fault(address)  # its peer is down
         node = pair.node(endpoint)
         return pair.fault(
             FaultCause.INTERFACE_DOWN,
@@ -73,7 +73,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
 
 
 def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns the fault of a container whose routes lead packets for the target out of their network, or nowhere."""
+    """Returns the fault for a container that routes the target through the wrong interface, or not at all."""
     route, container = (
         pair.evidence.routes.get((pair.a.name, pair.address)),
         pair.evidence.view.containers.get(pair.a.id),
@@ -101,7 +101,7 @@ def _has_address(interface: responses.NetInterface, address: str) -> bool:
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
-    """Returns the command that puts an end on one of some networks, and where to run it; empty if none does."""
+    """Returns the command that attaches an end to one of the networks, and where to run it; empty if none does."""
     for network in networks:
         if end.service is not None and network.is_swarm:
             return command_line("docker service update --network-add", network.name, end.service.name), ""
@@ -115,14 +115,14 @@ def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: Trace
 
 
 def without_subnet(pair: Pair) -> NetworkFault | None:
-    """Returns why a network of the target never came into being: its tasks wait for it without a word."""
+    """Returns why a network of the target has no subnet; its tasks then wait without an error."""
     if pair.b is not None or all(network.subnets for network in pair.target.networks):
         return None
     return next(pair.known_faults(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES), None)
 
 
 def _from_node(pair: Pair) -> HopOutcome:
-    """Judges the way from a node itself into a container that is on none of its bridges."""
+    """Checks the path from a node to a container that is on none of its bridges."""
     if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
         return failed(
             NETWORK,

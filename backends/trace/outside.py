@@ -1,4 +1,4 @@
-"""Hops to a port of a node, and to addresses outside of the swarm."""
+"""Hops to a node's port, and to addresses outside the swarm."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ PUBLISHED, FILTER, BALANCER = "published", "filter", "balancer"
 
 
 def checks_for(evidence: Evidence) -> tuple[Callable[[Pair], HopOutcome], ...]:
-    """Returns the hops to a node or to the outside; none where the target is a container."""
+    """Returns the hop checks for a node or an external target; empty if the target is a container."""
     if evidence.target.host:
         return (_name, _route, _firewall, _port, client.check)
     if evidence.target.is_node:
@@ -36,7 +36,6 @@ def checks_for(evidence: Evidence) -> tuple[Callable[[Pair], HopOutcome], ...]:
 
 
 def _target_node(pair: Pair) -> str:
-    """Returns the name of the node that is called."""
     return pair.node(pair.b) if pair.b is not None else pair.target.name
 
 
@@ -48,7 +47,7 @@ def _address(pair: Pair) -> str:
 
 
 def _connect_result(pair: Pair) -> str:
-    """Returns the result of the connection; empty where there was none."""
+    """Returns the result of the connection attempt; empty if there was none."""
     attempt = pair.evidence.connected.get((pair.a.name, _address(pair), pair.port))
     return attempt.result if attempt is not None else ""
 
@@ -81,7 +80,7 @@ def _name(pair: Pair) -> HopOutcome:
 
 
 def _route(pair: Pair) -> HopOutcome:
-    """Judges where packets to the address go: out of the container, or astray in one of its networks."""
+    """Checks that packets to the address leave the container rather than stay in one of its networks."""
     address = _address(pair)
     route, inside = pair.evidence.routes.get((pair.a.name, address)), pair.evidence.view.containers.get(pair.a.id)
     if not pair.a.id:
@@ -163,7 +162,7 @@ def _published(pair: Pair) -> HopOutcome:
 
 
 def _own_listeners(pair: Pair) -> set[str]:
-    """Returns the addresses of the node at which a program there listens on the port."""
+    """Returns the addresses at which a process on the node listens on the port."""
     node = pair.evidence.view.nodes.get(pair.b.node_id) if pair.b is not None else None
     wanted = (pair.port, pair.evidence.protocol)
     return {one.local for one in (node.sockets if node is not None else ()) if (one.port, one.protocol) == wanted}
@@ -175,7 +174,7 @@ def _on_nodes(pair: Pair, publication: PublishedAt) -> str:
 
 
 def _firewall(pair: Pair) -> HopOutcome:
-    """Judges the packet filters of both nodes, where the port does not answer."""
+    """Checks the firewalls of both nodes if the port does not respond."""
     if _connect_result(pair) == "open":
         return passed(FILTER, "lets it through")
     causes = [FaultCause.FORWARDING_OFF, FaultCause.DOCKER_RULES_LOST, FaultCause.INTERFACE_TAKEN_OVER]
@@ -195,7 +194,7 @@ def _firewall(pair: Pair) -> HopOutcome:
 
 
 def dropped(pair: Pair, node_id: str) -> NetworkFault | None:
-    """Returns the rule of a node that drops or refuses the port, if packets met it while it was tried."""
+    """Returns the fault for a node's rule that drops or rejects the port, if it matched during the test."""
     node, after = pair.evidence.view.nodes.get(node_id), pair.evidence.rules.get(node_id)
     before = {
         (table, chain, rest): count for table, count, chain, rest in rules(node.rules if node is not None else ())
@@ -222,7 +221,7 @@ def dropped(pair: Pair, node_id: str) -> NetworkFault | None:
 
 
 def _balancer(pair: Pair) -> HopOutcome:
-    """Judges the mesh of a port that every node answers."""
+    """Checks the routing mesh for a port that is published on every node."""
     publications = [one for one in _publications(pair) if one.mode == "ingress"]
     if not publications:
         return passed(BALANCER, "not needed")
@@ -269,7 +268,7 @@ def _port(pair: Pair) -> HopOutcome:
 
 
 def _listener(pair: Pair) -> HopOutcome:
-    """Judges the tasks behind a published port."""
+    """Checks the tasks behind a published port."""
     backends = pair.target.backends
     publication = next(iter(_publications(pair)), None)
     if publication is None or _connect_result(pair) == "open":
@@ -291,7 +290,7 @@ def _listener(pair: Pair) -> HopOutcome:
 
 
 def _over_mesh(pair: Pair) -> NetworkFault | None:
-    """Returns what is wrong between the node that was called and the nodes of the tasks."""
+    """Returns the fault, if any, between the target node and the nodes that run the tasks."""
     causes = (FaultCause.GOSSIP_BLOCKED, FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
     nodes = {_target_node(pair), *(pair.evidence.view.name(one.node_id) for one in pair.target.backends)}
     for fault in pair.rules:

@@ -1,4 +1,4 @@
-"""One way from a replica of the source to one of the target, with what was seen on it."""
+"""One path from a source replica to a target replica, with its evidence."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from backends.trace.ends import TraceEnd, TraceEndpoint
 from backends.trace.evidence import MAX_REPLICAS, Evidence, common, names_of, virtual
 from backends.trace.report import HopResult, TraceHop
 
-#: What a judge says of its hop: the hop, and the fault where it is at fault.
+#: Result of checking a hop: the hop, and its fault if it failed.
 HopOutcome = tuple[TraceHop, NetworkFault | None]
 
 
 @dataclass(frozen=True)
 class Pair:
-    """Source and target of one way, by one port. ``rules`` are the faults that show without any test."""
+    """Source, target and port of one path. ``rules`` are the passively detected faults."""
 
     evidence: Evidence
     a: TraceEndpoint
     b: TraceEndpoint | None
-    """``None`` where nothing of the target runs."""
+    """``None`` if the target has no running replica."""
     port: int
     rules: tuple[NetworkFault, ...]
 
@@ -47,14 +47,14 @@ class Pair:
 
     @cached_property
     def networks(self) -> tuple[Network, ...]:
-        """Networks that both ends are on, the one first that the target's name leads to."""
+        """Networks that both ends are on, starting with the one that the target's name resolves to."""
         if self.b is not None:
             shared = [self.snapshot.networks.get(id) for id in common(self.a, self.b)]
             return tuple(sorted((one for one in shared if one is not None and not one.ingress), key=self._is_unnamed))
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
     def _is_unnamed(self, network: Network) -> bool:
-        """Tells whether the target's name leads to other networks than this one."""
+        """Returns whether the target's name resolves only to addresses on other networks."""
         own = {
             *virtual(self.target.service, [network.id]),
             *(one.addresses.get(network.id) for one in self.target.endpoints),
@@ -71,7 +71,7 @@ class Pair:
 
     @property
     def virtual(self) -> tuple[str, ...]:
-        """Virtual addresses of the target on the networks that both are on."""
+        """Virtual IPs of the target on the shared networks."""
         return tuple(virtual(self.target.service, [one.id for one in self.networks]))
 
     @property
@@ -97,32 +97,31 @@ class Pair:
         return self.b is not None and self.a.node_id != self.b.node_id
 
     def node(self, endpoint: TraceEndpoint) -> str:
-        """Returns the name of a spot's node."""
         return self.evidence.view.name(endpoint.node_id)
 
     def where(self, node: str = "") -> FaultLocation:
-        """Returns this way as the place of a fault."""
+        """Returns this path as a fault location."""
         return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
     def fault(
         self, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
     ) -> NetworkFault:
-        """Returns a fault of this way."""
+        """Creates a fault on this path."""
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
-        """Returns the commands that let a sender's packets in at a node."""
+        """Returns the commands that let a sender's packets into a node."""
         node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
         return allow_command(texts, source, *ports, arrived=arrived)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns the fault of a part of the overlay without which an address is not reached."""
+        """Returns the fault of an overlay interface that is needed to reach an address."""
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
     def known_faults(self, *causes: FaultCause) -> Iterator[NetworkFault]:
-        """Yields the faults of some causes that concern this way: of its nodes, and of its networks."""
+        """Yields the faults with the given causes that affect this path's nodes and networks."""
         names = {self.node(self.a), *((self.node(self.b),) if self.b is not None else ())}
         ids = {network.id for network in (*self.networks, *self.target.networks)}
         for fault in self.rules:
@@ -134,28 +133,26 @@ class Pair:
 
 
 def in_namespace(endpoint: TraceEndpoint, command: str) -> str:
-    """Makes a command run in the network of a container."""
+    """Wraps a command so that it runs in a container's network namespace."""
     enter = f"nsenter -t $({command_line('docker inspect -f', '{{.State.Pid}}', endpoint.id[:12])}) -n"
     return f"{enter} {command}"
 
 
 def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutcome:
-    """A hop without a fault."""
     return TraceHop(name, HopResult.PASS, evidence, details, ms), None
 
 
 def unknown(name: str, why: str, *details: str) -> HopOutcome:
-    """A hop that could not be tested, or that says nothing after an earlier fault."""
+    """Returns a hop that could not be tested, or is inconclusive after an earlier fault."""
     return TraceHop(name, HopResult.UNKNOWN, why, details), None
 
 
 def failed(name: str, fault: NetworkFault, evidence: str = "", *details: str) -> HopOutcome:
-    """A hop that is at fault."""
     return TraceHop(name, HopResult.FAIL, evidence or fault.message, (*details, *fault.evidence)), fault
 
 
 def pairs_of(evidence: Evidence) -> list[Pair]:
-    """Returns all ways that were tried."""
+    """Returns all paths that were tested."""
     rules, ports = faults(evidence.view), evidence.ports or (0,)
     targets: list[TraceEndpoint | None] = [*evidence.target.endpoints[:MAX_REPLICAS]] or [None]
     return [

@@ -1,4 +1,4 @@
-"""Hops between the ends: virtual addresses, nodes, overlays and packet sizes."""
+"""Hops between the ends: virtual IPs, nodes, overlays and packet sizes."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from backends.trace.evidence import LOOPBACK, SMALL
 from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
 
 VIRTUAL, NODE, GOSSIP, VXLAN, SIZE = "virtual IP", "node", "gossip", "VXLAN", "size"
-#: Share of lost packets from which on it is a fault, and how many have to be sent to tell.
+#: Packet loss ratio that counts as a fault, and the number of pings needed to measure it.
 _MAX_LOSS, _MIN_SAMPLES = 0.04, 50
 
 
 def check_virtual_ip(pair: Pair) -> HopOutcome:
-    """Judges the load balancer that the name leads to, if it has one."""
+    """Checks the load balancer behind the target's name, if it has one."""
     if not pair.networks:
         return unknown(VIRTUAL, "needs a common network")
     if not pair.virtual:
@@ -57,8 +57,11 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns why all is lost between the source's node and another, the target's where none is given: that one is off,
-    or the source's alone does not reach it. It takes the swarm half a minute to call a node down."""
+    """Returns why the source's node cannot reach another node at all, by default the target's.
+
+    Either that node is down, or only the source's node cannot reach it. The swarm takes half a minute to mark a node as
+    down.
+    """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
         return None
@@ -102,8 +105,10 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns the fault of a node that has told the swarm an address at which no other reaches it. A stranger may have
-    that address: he refuses, and answers a ping."""
+    """Returns the fault for a node that advertises an address at which no other node reaches it.
+
+    An unrelated host may own that address; it then refuses connections but responds to ping.
+    """
     view, address = pair.evidence.view, pair.evidence.view.address(id)
     calls = {
         caller: one.result
@@ -121,13 +126,13 @@ def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
 
 
 def check_node(pair: Pair) -> HopOutcome:
-    """Judges the nodes of both ends."""
+    """Checks the nodes of both ends."""
     if pair.b is None:
         return unknown(NODE, "nothing of it runs")
     if cut := unreachable_node_fault(pair):
         return failed(NODE, cut)
     names = list(dict.fromkeys((pair.node(pair.a), pair.node(pair.b))))
-    # A cut interface towards the outside does no harm inside of an overlay.
+    # A detached external interface does not affect traffic within an overlay.
     local = (FaultCause.INTERFACE_TAKEN_OVER,) if any(one.driver == "bridge" for one in pair.networks) else ()
     if known := next(pair.known_faults(FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG, *local), None):
         return failed(NODE, known)
@@ -143,7 +148,7 @@ def check_node(pair: Pair) -> HopOutcome:
 
 
 def check_gossip(pair: Pair) -> HopOutcome:
-    """Judges whether the nodes tell each other of names and addresses."""
+    """Checks that both nodes exchange gossip."""
     if not pair.cross_node or pair.b is None:
         return passed(GOSSIP, "not needed on one node")
     if known := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None):
@@ -167,14 +172,14 @@ def check_gossip(pair: Pair) -> HopOutcome:
 
 
 def _node_responds(pair: Pair) -> bool:
-    """Tells whether the node of the target answers a ping from the one of the source."""
+    """Returns whether the target's node responds to a ping from the source's node."""
     assert pair.b is not None
     host = pair.evidence.pinged.get((pair.node(pair.a), pair.evidence.view.address(pair.b.node_id), SMALL))
     return host is None or host.result == "ok"
 
 
 def check_vxlan(pair: Pair) -> HopOutcome:
-    """Judges the way of a small packet."""
+    """Checks that a small packet gets through."""
     if not pair.address or pair.b is None:
         return unknown(VXLAN, "there is no way to try")
     ping = pair.evidence.ping(pair.a, pair.address)
@@ -213,8 +218,7 @@ def check_vxlan(pair: Pair) -> HopOutcome:
 
 
 def _stale(pair: Pair) -> NetworkFault | None:
-    """Returns what leads packets for the target astray: a second owner of its address, or an entry of the source's
-    node, or of the source itself."""
+    """Returns what misdirects packets for the target: a duplicate address, or a stale entry on the source side."""
     for fault in pair.known_faults(
         FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS
     ):
@@ -238,7 +242,7 @@ def _stale(pair: Pair) -> NetworkFault | None:
 
 
 def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
-    """Returns why some packets are lost, and others are not."""
+    """Returns the cause of partial packet loss."""
     assert pair.b is not None
     share = f"{100 * ping.lost / ping.sent:.0f} % of the packets"
     message = f"{share} between {pair.a.name} and {pair.b.name} are lost: connections are slow, or break."
@@ -257,7 +261,7 @@ def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
 
 
 def _total_loss_fault(pair: Pair) -> NetworkFault:
-    """Returns why packets between two nodes are lost, by what left the one and reached the other."""
+    """Returns why packets between two nodes are lost, by comparing what left one with what reached the other."""
     assert pair.b is not None
     view, a, b = pair.evidence.view, pair.node(pair.a), pair.node(pair.b)
     address, own = view.address(pair.b.node_id), view.address(pair.a.node_id)
@@ -299,7 +303,7 @@ def _total_loss_fault(pair: Pair) -> NetworkFault:
 
 
 def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
-    """Counts packets of overlays from one node to another: sent, arrived and passed."""
+    """Counts overlay packets from one node to another: sent, arrived and passed."""
     counts = {"sent": 0, "arrived": 0, "passed": 0}
     encrypted = any(network.encrypted for network in pair.networks)
     for sniffed in pair.evidence.sniffed.values():
@@ -310,7 +314,7 @@ def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
 
 
 def check_size(pair: Pair) -> HopOutcome:
-    """Judges the way of a full-size packet."""
+    """Checks that a full-size packet gets through."""
     if pair.b is not None and pair.a.id == pair.b.id:
         return passed(SIZE, "it calls itself")
     small = pair.evidence.ping(pair.a, pair.address) if pair.address else None

@@ -1,4 +1,4 @@
-"""What a trace found: the verdict, its cause and mend, and every hop with its evidence."""
+"""Result of a trace: the verdict, its cause and fix, and every hop with its evidence."""
 
 from __future__ import annotations
 
@@ -10,13 +10,11 @@ from backends.faults.fault import FaultLocation, NetworkFault
 from backends.inside.probes import NodeAccess
 from backends.redaction import redacted_text
 
-#: Hop that decides: whether the connection was made.
+#: The decisive hop: whether the connection succeeded.
 PORT = "port"
 
 
 class HopResult(StrEnum):
-    """Result of one hop."""
-
     PASS = "pass"
     FAIL = "fail"
     UNKNOWN = "unknown"
@@ -32,7 +30,7 @@ class TraceVerdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class TraceHop:
-    """One step on the way, and how its result is known."""
+    """One step of a path, with the evidence for its result."""
 
     name: str
     result: HopResult
@@ -48,7 +46,7 @@ class TraceHop:
 
 @dataclass(frozen=True, slots=True)
 class TracedPath:
-    """The way from one replica of A to one of B."""
+    """The path from one replica of A to one replica of B."""
 
     source: str
     target: str
@@ -57,7 +55,7 @@ class TracedPath:
 
     @property
     def verdict(self) -> TraceVerdict:
-        """Returns what its hops say."""
+        """Returns the verdict derived from its hops."""
         if self.fault is not None or any(hop.result is HopResult.FAIL for hop in self.hops):
             return TraceVerdict.BLOCKED
         reached = any(hop.name == PORT and hop.result is HopResult.PASS for hop in self.hops)
@@ -66,29 +64,29 @@ class TracedPath:
 
 @dataclass(frozen=True, slots=True)
 class TraceReport:
-    """Answer to one trace."""
+    """Result of one trace."""
 
     source: str
     target: str
-    """As they were meant, the port included."""
+    """As the user specified it, including the port."""
     message: str
     paths: tuple[TracedPath, ...] = ()
-    """The one that is told of comes first."""
+    """The reported path comes first."""
     also: str = ""
-    """What else suffers from it."""
+    """What else is affected."""
     seconds: float = 0.0
     nodes: tuple[NodeAccess, ...] = ()
-    """How each node was entered, or why not."""
+    """How each node was accessed, or why it could not be."""
     at: float = field(default=0.0, compare=False)
 
     @property
     def first(self) -> TracedPath:
-        """Returns the way that is told of."""
+        """Returns the path that is reported."""
         return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 
     @property
     def verdict(self) -> TraceVerdict:
-        """Returns the worst of all ways."""
+        """Returns the worst verdict of all paths."""
         verdicts = {one.verdict for one in self.paths}
         return next(
             (one for one in (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN) if one in verdicts or not verdicts),
@@ -97,11 +95,11 @@ class TraceReport:
 
     @property
     def fault(self) -> NetworkFault | None:
-        """Returns what is to be mended."""
+        """Returns the fault of the reported path."""
         return self.first.fault
 
     def record(self) -> dict[str, Any]:
-        """Returns it as scripts get it."""
+        """Returns the report for JSON output."""
         fault = self.fault
         where = fault.where if fault is not None else FaultLocation("", self.first.source, self.first.target)
         return {

@@ -1,4 +1,4 @@
-"""One trace from its two ends to the report."""
+"""Runs a trace between two ends and returns its report."""
 
 from __future__ import annotations
 
@@ -14,9 +14,11 @@ from backends.trace.report import TraceReport
 
 
 async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> TraceReport:
-    """Finds out whether ``source`` reaches ``target``: an object of the swarm, an address outside, or, where it is
-    empty, a published port on every node. What could not be tested is unknown. Raises ``LookupError`` with a sentence
-    where an end has gone."""
+    """Finds out whether ``source`` reaches ``target``.
+
+    The target is a swarm object, an external address or, if empty, a published port on every node. Hops that cannot be
+    tested are unknown. Raises ``LookupError`` with a message if an end no longer exists.
+    """
     started, snapshot = time.monotonic(), cluster.snapshot
     if target == "":
         to = published(snapshot, "", port, protocol)

@@ -1,4 +1,4 @@
-"""Hops of the target: its tasks, its port, and who listens there."""
+"""Hops at the target: its tasks, its port and its listener."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from backends.trace.report import PORT
 TASK, LISTENER = "task", "listener"
 #: Seconds for which a task may be starting before its health check counts as the cause.
 _STARTING = 15.0
-#: What rules of a packet filter do, by their target.
+#: Verb for each iptables target.
 _RULE_VERBS = {"DROP": "drops", "REJECT": "refuses", "REDIRECT": "redirects", "DNAT": "redirects"}
 
 
 def check_task(pair: Pair) -> HopOutcome:
-    """Judges whether anybody of the target runs."""
+    """Checks that the target has a running task or container."""
     service, index = pair.target.service, relations(pair.snapshot)
     if service is None:
         if pair.b is None:
@@ -84,7 +84,7 @@ def check_task(pair: Pair) -> HopOutcome:
 
 
 def _has_health_check(pair: Pair, task: Task) -> bool:
-    """Tells whether a task has a health check: its service's, or its image's."""
+    """Returns whether a task has a health check, from its service or its image."""
     service, container = pair.target.service, pair.snapshot.containers.get(task.container_id)
     return (service is not None and service.healthcheck is not None) or (
         container is not None and container.health != ""
@@ -106,7 +106,7 @@ def _last_error(tasks: list[Task]) -> str:
 
 
 def check_port(pair: Pair) -> HopOutcome:
-    """Judges the connection itself."""
+    """Checks the connection itself."""
     call = pair.connection
     if call is None or not pair.port:
         return unknown(PORT, "no port is known" if not pair.port else "could not be tried from its network")
@@ -137,7 +137,7 @@ def check_port(pair: Pair) -> HopOutcome:
 
 
 def _timeout_fault(pair: Pair) -> NetworkFault:
-    """Returns why a port is silent on a container that answers a ping."""
+    """Returns why a port times out on a container that responds to ping."""
     assert pair.b is not None
     errors = pair.inside.errors.get("InCsumErrors", 0) if pair.inside is not None else 0
     sniffed = pair.evidence.sniffed.get(pair.b.node_id)
@@ -167,7 +167,7 @@ def _timeout_fault(pair: Pair) -> NetworkFault:
 
 
 def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
-    """Returns how many packets of a kind were sent, arrived and passed on the way to the target."""
+    """Returns how many packets of a kind to the target were sent, arrived and passed."""
     ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
     return {
         stage: count for stage, _, _, inner, count in (sniffed.heard if sniffed is not None else ()) if inner == ends
@@ -175,8 +175,10 @@ def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dic
 
 
 def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
-    """Returns the fault of a rule within one of both containers that drops the port or sends it elsewhere, if packets
-    met it; docker's own are for published ports."""
+    """Returns the fault for a rule in either container that drops or redirects the port, if packets matched it.
+
+    Docker's own rules for published ports are ignored.
+    """
     for endpoint in (pair.b, pair.a):
         firewall = pair.evidence.rules.get(endpoint.id) if endpoint is not None and endpoint.id else None
         if endpoint is None or firewall is None:
@@ -201,7 +203,7 @@ def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
 
 
 def _frozen(pair: Pair) -> bool:
-    """Tells whether the listener accepts nobody: its queue stays full, or none of its processes may run."""
+    """Returns whether the listener accepts nothing: its backlog stays full, or all its processes are stopped."""
     after = pair.evidence.after.get(pair.b.id) if pair.b is not None else None
     inside = after if after is not None and after.interfaces else pair.inside
     return inside is not None and (inside.stopped or any(one.waiting for one in _listeners(inside, pair)))
@@ -213,7 +215,7 @@ def _listeners(inside: responses.ContainerNetState, pair: Pair) -> list[response
 
 
 def check_listener(pair: Pair) -> HopOutcome:
-    """Judges who listens in the target."""
+    """Checks what listens in the target."""
     target = pair.inside
     if pair.b is None or target is None:
         return unknown(LISTENER, "could not be read in its container" if pair.b is not None else "nothing of it runs")
@@ -260,7 +262,7 @@ def check_listener(pair: Pair) -> HopOutcome:
 
 
 def _frozen_fault(pair: Pair) -> NetworkFault:
-    """Returns the fault of a listener that accepts nobody: its processes were stopped, or are busy."""
+    """Returns the fault for a listener that accepts nothing because its processes are stopped or busy."""
     assert pair.b is not None
     name, node, id = pair.b.name, pair.node(pair.b), pair.b.id[:12]
     after = pair.evidence.after.get(pair.b.id)
@@ -274,7 +276,7 @@ def _frozen_fault(pair: Pair) -> NetworkFault:
 
 
 def _refused_fault(pair: Pair, listeners: list[responses.Socket]) -> NetworkFault:
-    """Returns why a connection is refused although somebody listens on the port."""
+    """Returns why a connection is refused although the port has a listener."""
     assert pair.b is not None
     name, node, program = pair.b.name, pair.node(pair.b), listeners[0].process or "The program"
     own = pair.evidence.connected.get((pair.b.name, LOOPBACK, pair.port))

@@ -1,1 +1,1 @@
-"""Who talks to whom: connections that the node watchers read, paired and named."""
+"""Traffic between containers: connections read by the node watchers, paired and named."""

@@ -1,4 +1,4 @@
-"""What the node watchers have read of sockets, by node and container."""
+"""Sockets reported by the node watchers, by node and container."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ from backends.watcher.reports import Hello, SocketChanges, TrafficReport
 
 #: Seconds for which closed connections are remembered.
 RECENT = 300.0
-#: Closed connections that are remembered at most; the oldest go first.
+#: Maximum number of closed connections remembered; the oldest are dropped first.
 MAX_CLOSED = 50_000
-#: Seconds for which the kernel keeps closed connections: what came and went in a longer pause was seen by nobody.
+#: Seconds that the kernel keeps closed connections; a longer pause can miss connections entirely.
 _TIME_WAIT_SECONDS = 60.0
-#: Seconds between two looks for what is too old.
+#: Seconds between purges of expired entries.
 _PURGE_INTERVAL = 10.0
-#: First of the ports that callers get: with UDP, who has one may only wait for an answer.
+#: First ephemeral port; a UDP socket on one may just be a client waiting for a response.
 _EPHEMERAL = 32768
 _TIME_WAIT = 6
 
 
 class ConnectionTable:
-    """Connections of the last minutes; with ``names`` outside addresses are shown by name."""
+    """Connections of the last few minutes; with ``names``, external addresses are shown by name."""
 
     def __init__(self, names: OutsideNames | None = None) -> None:
         self.names = names
@@ -38,7 +38,7 @@ class ConnectionTable:
         self._orders: dict[str, str] = {}
         """Byte order of each node's addresses."""
         self._since: dict[str, float] = {}
-        """When each node that is read began to be, without a pause."""
+        """Since when each node has been read without interruption."""
         self._read: dict[str, float] = {}
         """When each node was last read."""
         self._problems: dict[str, str] = {}
@@ -49,7 +49,7 @@ class ConnectionTable:
         self._cache: tuple[Memo[Traffic], Memo[Traffic]] = (Memo(), Memo())
 
     def start_node(self, node_id: str, hello: Hello) -> None:
-        """Notes what will read a node, and what it cannot see there."""
+        """Records which watcher reads a node, and what it cannot see there."""
         self._orders[node_id] = hello.order
         self._problems.pop(node_id, None)
         if hello.by != "python":
@@ -71,7 +71,7 @@ class ConnectionTable:
             table, since = self._tables.get((node_id, id)), now
             if table is None:
                 table, since = self._tables.setdefault((node_id, id), ContainerSockets()), 0.0
-            elif id and not paused and sockets.accepted >= table.accepted:  # else it was started anew
+            elif id and not paused and sockets.accepted >= table.accepted:  # otherwise it was restarted
                 opened += sockets.opened - sockets.failed - table.opened
                 accepted += sockets.accepted - table.accepted
             table.opened, table.accepted, table.ended = sockets.opened - sockets.failed, sockets.accepted, False
@@ -88,12 +88,14 @@ class ConnectionTable:
             self._purge(now)
 
     def lost(self, node_id: str, problem: str = "") -> None:
-        """Notes that a node is not read any more: what was open there may have gone. ``problem`` is a part of a
-        sentence; without one the node has left."""
+        """Records that a node is no longer read; its open connections may have closed.
+
+        ``problem`` is a sentence fragment; without one, the node has left.
+        """
         for (table_node, _), table in self._tables.items():
             if table_node == node_id:
                 table.close(self._latest, unread=True)
-                table.ended = True  # until it is told of again
+                table.ended = True  # until it is reported again
         self._since.pop(node_id, None)
         if problem:
             self._problems[node_id] = problem
@@ -102,17 +104,17 @@ class ConnectionTable:
         self._revision += 1
 
     def resume(self, now: float) -> None:
-        """Notes that nodes are read from now on: nobody knows what was in a long pause before."""
+        """Records that reading has resumed; nothing is known about a long pause before it."""
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
             self._revision += 1
 
     def awaits(self, node_id: str) -> bool:
-        """Tells whether a node has yet to be read, or to be known as one that cannot be."""
+        """Returns whether a node has neither been read nor been found unreadable yet."""
         return node_id not in self._since and node_id not in self._problems
 
     def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:
-        """Who talks to whom now, by service and plain container; with ``tasks`` by task."""
+        """Returns the current traffic by service and standalone container; with ``tasks``, by task."""
         s = snapshot
         inputs = (s.tasks, s.containers, s.services, s.networks, s.nodes, s.links, s.engine)
         revision = self._revision + (self.names.resolved_count if self.names else 0)
@@ -130,13 +132,13 @@ class ConnectionTable:
             if id and (member := owners.member(node_id, id))
             for (protocol, port), addresses in sorted(table.listens.items())
         ]
-        # Whoever called before that is forgotten: nobody can be said not to have called for longer.
+        # Earlier connections are forgotten, so nothing can be reported as idle for longer than this.
         since = max(now - RECENT, *self._since.values()) if self._since else 0.0
         return Traffic(
             since=since,
             flows=pairing.flows,
             listeners=tuple(listeners),
-            # A connection between containers was counted at both.
+            # A connection between containers is counted at both ends.
             unattributed=max(pairing.unattributed, opened, accepted),
             missing=tuple(self._missing(snapshot, owners)),
         )
@@ -152,12 +154,12 @@ class ConnectionTable:
             if self.awaits(node.id):
                 yield node.id, skip_reason(node, snapshot) or NO_RESPONSE_YET
             elif link is not None and link.state is LinkState.DENIED and node.id in nameless - self._problems.keys():
-                # Tasks name the containers of services all the same.
+                # Service containers still get their names from the tasks.
                 yield node.id, f"some of its containers are not known. {link.problem} {link.hint}".strip()
         yield from self._problems.items()
 
     def _purge(self, now: float) -> None:
-        """Forgets what was closed long ago; of too many connections the oldest."""
+        """Drops connections that closed long ago, and the oldest if there are too many."""
         self._purged_at, oldest = now, now - RECENT
         closed = [life.closed for table in self._tables.values() for life in table.ends.values() if life.closed]
         if len(closed) > MAX_CLOSED:
@@ -174,7 +176,7 @@ class ConnectionTable:
 def _update(
     table: ContainerSockets, sockets: SocketChanges, order: str, since: float, now: float, closed_at: float
 ) -> None:
-    """Takes over what changed in the sockets of a container; ``left`` is when those that have gone were closed."""
+    """Applies changes in a container's sockets; ``closed_at`` is the close time for those that disappeared."""
     if sockets.listens is not None:
         table.listens = {}
         for protocol, text in sockets.listens:
@@ -196,14 +198,14 @@ def _update(
 
 
 def _socket(text: str, order: str) -> tuple[str, int]:
-    """Reads ``0100007F:0050``, as the kernel writes 127.0.0.1:80."""
+    """Parses ``0100007F:0050``, the kernel's notation for 127.0.0.1:80."""
     address, _, port = text.partition(":")
     return _address(address, order), int(port, 16)
 
 
 @lru_cache(maxsize=16384)
 def _address(text: str, order: str) -> str:
-    """Reads an address, of which each 32 bits are a number of the node."""
+    """Parses an address made of 32-bit words in the node's byte order."""
     data = bytes.fromhex(text)
     if order == "little":
         data = b"".join(data[at : at + 4][::-1] for at in range(0, len(data), 4))

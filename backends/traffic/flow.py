@@ -1,4 +1,4 @@
-"""Who talks to whom, as values."""
+"""Value types for traffic between services, containers and external hosts."""
 
 from __future__ import annotations
 
@@ -13,55 +13,55 @@ class Via(StrEnum):
     TASK = "task"
     """The target's own address."""
     VIP = "vip"
-    """The virtual address of a service."""
+    """The virtual IP of a service."""
     MESH = "mesh"
     """A port published by the routing mesh."""
     HOST = "host"
     """A port published on the host of the task."""
     BRIDGE = "bridge"
-    """A network of one node."""
+    """A node-local network."""
 
 
 class Party(Value, frozen=True, kw_only=True):
-    """One side of a connection: an object of the swarm, or an address outside it."""
+    """One side of a connection: a swarm object or an external address."""
 
     key: Key | None = None
-    """Service, task, container or node; ``None`` outside."""
+    """Service, task, container or node; ``None`` if external."""
     name: str = ""
-    """As the screen calls it; outside the name or address."""
+    """Display name; the host name or address if external."""
     address: str = ""
     """Address outside the swarm; empty for objects."""
 
 
 class Flow(Value, frozen=True, kw_only=True):
-    """Connections of one party to a port of another."""
+    """Connections from one party to a port of another."""
 
     caller: Party
     called: Party
     port: int
-    """Port that the called one listens on."""
+    """Port that the server listens on."""
     protocol: str = "tcp"
     now: int = 0
-    """Connections that are open."""
+    """Number of open connections."""
     recent: int = 0
-    """Connections of the last minutes, open ones included."""
+    """Number of connections in the last few minutes, including open ones."""
     via: Via = Via.TASK
     network: str = ""
-    """Name of the network; empty where it is not known."""
+    """Name of the network; empty if unknown."""
 
 
 class ListeningPort(Value, frozen=True, kw_only=True):
     """A port that a container listens on."""
 
     container: Key
-    """Its task, where the engine there was not asked."""
+    """The container, or its task if that node's engine was not queried."""
     port: int
     protocol: str = "tcp"
     addresses: tuple[str, ...] = ("0.0.0.0",)
 
     @property
     def loopback(self) -> bool:
-        """Whether it listens on its own loopback only: no other container can reach it."""
+        """Whether it listens on loopback only, so that no other container can reach it."""
         return all(map(is_loopback, self.addresses))
 
     @property
@@ -75,21 +75,21 @@ NO_RESPONSE_YET = "it has not answered yet"
 
 
 class Traffic(Value, frozen=True, kw_only=True):
-    """All that is known of connections at a moment."""
+    """Snapshot of all known connections."""
 
     since: float = 0.0
-    """Time since which all connections of nodes that can be read are known, in seconds since the epoch; 0 while none
-    is read."""
+    """Since when all connections of the readable nodes are known, in seconds since the epoch; 0 if none is read."""
     flows: tuple[Flow, ...] = ()
-    """The most connections first."""
+    """Sorted by number of connections, descending."""
     listeners: tuple[ListeningPort, ...] = ()
     unattributed: int = 0
-    """Connections that are in no flow: it cannot be told whose they were."""
+    """Number of connections that could not be attributed to a flow."""
     missing: tuple[tuple[str, str], ...] = ()
-    """(node ID, reason as a part of a sentence) of nodes whose connections are not read; ``WAITS`` while they are
-    about to be."""
+    """(node ID, reason as a sentence fragment) for nodes whose connections are not read.
+
+    The reason is ``NO_RESPONSE_YET`` while the first report is pending.
+    """
 
 
 def is_loopback(address: str) -> bool:
-    """Tells whether an address is of the machine, or container, itself."""
     return address.startswith("127.") or address == "::1"

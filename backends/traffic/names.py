@@ -1,4 +1,4 @@
-"""Names of addresses outside the swarm, as the resolver of this machine knows them."""
+"""Reverse DNS for external addresses, through the local resolver."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ import threading
 from collections.abc import Callable
 from queue import SimpleQueue
 
-#: Addresses that are asked for at most: a public service has more callers than anybody reads.
+#: Maximum number of addresses looked up: a public service has more clients than anyone can read.
 MAX_LOOKUPS = 1000
 
 
 def resolve(address: str) -> str:
-    """Asks the resolver for the name of an address; returns itself where it has none. May take seconds."""
+    """Returns the host name of an address, or the address if it has none. May block for seconds."""
     try:
         return socket.getnameinfo((address, 0), socket.NI_NAMEREQD)[0]
     except OSError:
@@ -20,22 +20,22 @@ def resolve(address: str) -> str:
 
 
 class OutsideNames:
-    """Asks for each address once, on a thread of its own. ``told`` is called there after each answer."""
+    """Resolves each address once on a background thread, which calls ``on_resolved`` after each lookup."""
 
     def __init__(self, lookup: Callable[[str], str], on_resolved: Callable[[], None]) -> None:
         self._lookup, self._on_resolved = lookup, on_resolved
         self._names: dict[str, str] = {}
         self._waiting: SimpleQueue[str] = SimpleQueue()
         self.resolved_count = 0
-        """Addresses that were answered for."""
+        """Number of finished lookups."""
 
     @property
     def complete(self) -> bool:
-        """Whether none is being asked for."""
+        """Whether no lookup is pending."""
         return self.resolved_count == len(self._names)
 
     def of(self, address: str) -> str:
-        """Returns the name of an address; itself, while or where it has none."""
+        """Returns the name of an address, or the address while it is pending or has none."""
         if address not in self._names and len(self._names) < MAX_LOOKUPS:
             if not self._names:
                 threading.Thread(target=self._work, name="names of addresses", daemon=True).start()

@@ -1,4 +1,4 @@
-"""Who has an address, as it is seen from a node: a container, a service, a node, or somebody outside."""
+"""Finds the owner of an address as seen from a node: a container, service, node or external host."""
 
 from __future__ import annotations
 
@@ -15,60 +15,63 @@ from backends.state.relations import relations
 from backends.traffic.flow import Party, Via, is_loopback
 from backends.watcher.reports import ID_LENGTH
 
-#: Network of each node by which tasks reach the world, and by which their ports in host mode are reached.
+#: Per-node network for the tasks' outbound traffic and their host-mode ports.
 GATEWAY = "docker_gwbridge"
-#: Drivers whose addresses are of the wire between the nodes: strangers may have others of the same subnet.
+#: Drivers that use addresses on the physical network, whose subnet external hosts may share.
 UNDERLAY_DRIVERS = frozenset({"macvlan", "ipvlan"})
-#: Subnets with their networks by node ID; those of the whole swarm have the empty one.
+#: Subnets with their networks by node ID; swarm-scoped ones are under the empty ID.
 _Subnets = Mapping[str, Sequence[tuple[IPv4Network | IPv6Network, Network]]]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Member:
-    """Container that takes part, or a node itself, whose ``id`` is empty. There is one object for each."""
+    """A container, or a node itself (empty ``id``). There is exactly one instance for each."""
 
     id: str
-    """As in reports."""
+    """Short ID, as in watcher reports."""
     node_id: str
     group: str
-    """ID of its service; without one its own."""
+    """ID of its service, or else its own ID."""
     party: Party
     key: Key
-    """Of the container, or of its task where only that is known; of the node."""
+    """Key of the container, of its task if only that is known, or of the node."""
 
 
 class Owner(NamedTuple):
-    """Who has an address; nothing of it is set for somebody outside."""
+    """Owner of an address; all fields are empty for an external host."""
 
     member: Member | None = None
     service: Service | None = None
-    """Service whose virtual address it is."""
+    """Service whose virtual IP it is."""
     network: Network | None = None
-    """Network that the address is of."""
+    """Network that the address belongs to."""
 
     @property
     def is_opaque(self) -> bool:
-        """Whether others may be behind it: it is a load balancer's, or of somebody who is not known any more."""
+        """Whether the real peer is hidden: the address is a load balancer's, or its owner is no longer known."""
         return self.network is not None and self.member is None and self.service is None
 
 
 class FlowTarget(NamedTuple):
-    """What a connection leads to."""
+    """Destination of a connection."""
 
     party: Party
     group: str
-    """As of ``Member``; empty outside."""
+    """As in ``Member``; empty if external."""
     port: int
-    """Port that the called one listens on."""
+    """Port that the server listens on."""
     via: Via
     network: str
-    """Name of the network; empty where it is not known."""
+    """Name of the network; empty if unknown."""
     no_listener: bool = False
-    """Whether nobody is known to listen there: the port may be the caller's own."""
+    """Whether no listener is known there, so the port may be a client's source port."""
 
 
 class Owners:
-    """Answers for one snapshot; with ``tasks`` parties are tasks, not services. ``name_of`` names outside addresses."""
+    """Address lookups for one snapshot.
+
+    With ``tasks``, parties are tasks rather than services. ``name_of`` names external addresses.
+    """
 
     def __init__(self, snapshot: Snapshot, *, tasks: bool = False, name_of: Callable[[str], str] = str) -> None:
         self._snapshot, self._tasks, self._relations = snapshot, tasks, relations(snapshot)
@@ -79,7 +82,7 @@ class Owners:
         self._ports: dict[tuple[int, str], list[PublishedAt]] = defaultdict(list)
         for port in self._relations.ports:
             self._ports[port.port, port.protocol].append(port)
-        #: (node ID, group, port inside) of containers whose ports a node hands on.
+        #: (node ID, group, container port) of the ports that a node forwards to containers.
         self.forwarded = {
             (node_id, one.service_id or one.container_id[:ID_LENGTH], one.target)
             for one in self._relations.ports
@@ -89,7 +92,7 @@ class Owners:
         self._owners: dict[tuple[str, str], Owner] = {}
 
     def member(self, node_id: str, id: str) -> Member | None:
-        """Returns a container by its ID as in reports, or the node itself; ``None`` where it is not known."""
+        """Returns a container by its short ID, or the node itself; ``None`` if unknown."""
         if (node_id, id) not in self._members:
             key = Key(Kind.NODE, node_id)
             node = Member("", node_id, node_id, Party(key=key, name=self._snapshot.node_name(node_id)), key)
@@ -97,7 +100,7 @@ class Owners:
         return self._members[node_id, id]
 
     def outside(self, address: str) -> Party:
-        """Returns somebody outside of the swarm as a party."""
+        """Returns the party for an external address."""
         return Party(name=self._name_of(address), address=address)
 
     def service(self, service_id: str, name: str = "") -> Party:
@@ -111,7 +114,7 @@ class Owners:
         if container:
             key, name, service_id = container.key, container.name or id, container.service_id
             if container.network_mode.startswith("container:"):
-                return None  # the sockets are those of another container
+                return None  # the sockets belong to another container
         elif task:
             key, name, service_id = task.key, f"container {id}", task.service_id
         else:
@@ -127,7 +130,7 @@ class Owners:
         return Member(id, node_id, service_id or id, party, key)
 
     def owner(self, node_id: str, address: str) -> Owner:
-        """Returns who has an address, seen from a node: addresses of its own networks repeat on others."""
+        """Returns the owner of an address as seen from a node; local networks reuse addresses across nodes."""
         if (node_id, address) not in self._owners:
             self._owners[node_id, address] = self._owner(node_id, address)
         return self._owners[node_id, address]
@@ -155,7 +158,7 @@ class Owners:
 
     def _network(self, node_id: str, address: str) -> Network | None:
         number = ip_address(address)
-        # Nodes whose engine was not asked have most likely the same networks of their own as ours.
+        # Nodes whose engine was not queried most likely have the same local networks as ours.
         own = self._subnets.get(node_id) or self._subnets.get(self._snapshot.node_id, ())
         return next((network for subnet, network in (*own, *self._subnets.get("", ())) if number in subnet), None)
 
@@ -164,13 +167,13 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> Party:
-        """Returns who answers for a service, on a node where one is given: its task, if it has only one there."""
+        """Returns the party that serves a service, optionally on one node: its task if there is only one."""
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
         return member.party if member else self.service(service_id)
 
     def published(self, node_id: str, port: int, protocol: str) -> FlowTarget | None:
-        """Returns what answers a published port on a node."""
+        """Returns the target of a published port on a node."""
         for publication in self._ports.get((port, protocol), ()):
             if publication.mode == "ingress":
                 return FlowTarget(
@@ -195,12 +198,12 @@ class Owners:
         return network is None or network.is_swarm
 
     def callers(self, balancer: Owner, address: str) -> set[Member]:
-        """Returns all who can be behind the address of a load balancer: containers of its network and node."""
+        """Returns the possible clients behind a load balancer's address: containers on its network and node."""
         if balancer.network is None:
             return set()
         candidates: list[Container | Task] = [*self._relations.containers_in(balancer.network)]
         candidates += self._relations.tasks_in(balancer.network.id)
-        # Where the balancers were not asked for, it may be that of any node.
+        # If the load balancers were not queried, it may belong to any node.
         nodes = {end.node_id for end in balancer.network.endpoints if end.ipv4.partition("/")[0] == address}
         return {
             member for one in candidates if (not nodes or one.node_id in nodes) and (member := self._member_of(one))
@@ -223,17 +226,17 @@ def _has_ended(holder: Container | Task) -> bool:
 
 
 def _names_of_container(container: Container) -> Iterable[str]:
-    """Its ID as in reports, and its addresses."""
+    """Returns its short ID and its addresses."""
     return (container.id[:ID_LENGTH], *(a for n in container.networks for a in (n.ipv4, n.ipv6) if a))
 
 
 def _names_of_task(task: Task) -> Iterable[str]:
     if not task.container_id:
-        return ()  # it has an address, but nobody is there yet
+        return ()  # it has an address, but no container yet
     return {task.container_id[:ID_LENGTH], *(a.partition("/")[0] for n in task.networks for a in n.addresses)}
 
 
-# As in ``backends.state.relations``: indices that follow whichever snapshot is asked about.
+# As in ``backends.state.relations``: indexes that follow whichever snapshot is queried.
 _CONTAINERS: Grouping[Container] = Grouping(_names_of_container, lambda c: (_has_ended(c), -(c.created or 0.0)))
 _TASKS: Grouping[Task] = Grouping(_names_of_task, lambda t: (t.is_over, -(t.created or 0.0)))
 _SERVICES: Grouping[Service] = Grouping(

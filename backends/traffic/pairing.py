@@ -1,8 +1,8 @@
-"""Pairs both ends of connections and names them: socket tables in, flows out.
+"""Pairs both ends of each connection and names them: socket tables in, flows out.
 
-The source port is the same at both ends, through virtual addresses and the routing mesh too; only docker-proxy has one
-of its own. Of a short connection, only the end that closed first is left to be seen. Where that is the called one's,
-a load balancer or a node may stand in the caller's place.
+The source port is the same at both ends, even through virtual IPs and the routing mesh; only docker-proxy uses its own.
+Of a short connection, only the end that closed first remains visible. If that is the server's, a load balancer or a
+node may appear in place of the client.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from backends.model import Kind
 from backends.traffic.flow import Flow, Party, Via, is_loopback
 from backends.traffic.owners import GATEWAY, UNDERLAY_DRIVERS, FlowTarget, Member, Owners
 
-#: Callers whose addresses the routing mesh hides.
+#: Clients whose addresses the routing mesh hides.
 OUTSIDE = Party(name="outside")
 
 
 class SocketPair(NamedTuple):
-    """A connection as the sockets of one container show it."""
+    """A connection as it appears in one container's socket table."""
 
     protocol: str
     local: str
@@ -35,14 +35,14 @@ class Lifetime(NamedTuple):
     """When a connection was first seen and closed, in seconds since the epoch."""
 
     since: float = 0.0
-    """0 where it was there before anything was read."""
+    """0 if it was already open at the first report."""
     closed: float = 0.0
     """0 while it is open."""
     unread: bool = False
-    """Whether it was only closed with its node: nobody reads that any more."""
+    """Whether it only counts as closed because its node is no longer read."""
 
     def with_other(self, other: Lifetime) -> Lifetime:
-        """The life of a connection with these two ends, of which the one that is read knows better."""
+        """Merges the lifetimes of both ends, preferring the end that is still being read."""
         if self.unread != other.unread:
             return other if self.unread else self
         return other if other.closed else self
@@ -55,38 +55,38 @@ class ContainerSockets:
     listens: dict[tuple[str, int], set[str]] = field(default_factory=dict)
     """Addresses by (protocol, port)."""
     served: set[tuple[str, int]] = field(default_factory=set)
-    """All that it ever listened on."""
+    """Every (protocol, port) that it has ever listened on."""
     ends: dict[SocketPair, Lifetime] = field(default_factory=dict)
     opened: int = 0
     """TCP connections that it ever opened, by the kernel's count."""
     accepted: int = 0
     """TCP connections that it ever accepted, likewise."""
     calls: int = 0
-    """TCP connections that it opened, as far as they were seen here."""
+    """Outgoing TCP connections that were actually observed."""
     ended: bool = False
 
     def close(self, now: float, *, unread: bool = False) -> None:
-        """Notes that whatever was open has been closed, or is not read any more."""
+        """Marks all open connections as closed, or as no longer read."""
         self.listens = {}
         for end, life in self.ends.items():
             if not life.closed:
                 self.ends[end] = Lifetime(life.since, now, unread)
 
 
-#: Tables by (node ID, ID of the container as in reports); the node's own has an empty one.
+#: Tables by (node ID, short container ID); the node's own has an empty container ID.
 Tables = Mapping[tuple[str, str], ContainerSockets]
 
 
 @dataclass(slots=True)
 class Pairing:
-    """Flows, and the number of connections that are in none."""
+    """Flows, and the number of connections that belong to none."""
 
     flows: tuple[Flow, ...] = ()
-    """The most connections first."""
+    """Sorted by number of connections, descending."""
     unattributed: int = 0
-    """Connections of which one side cannot be told."""
+    """Connections with an unidentified side."""
     opened: int = 0
-    """TCP connections that containers opened, of those that began after the given time."""
+    """TCP connections that containers opened after the given time."""
     accepted: int = 0
     """TCP connections that containers accepted, likewise."""
 
@@ -95,7 +95,7 @@ class _FlowKey(NamedTuple):
     """What the connections of a flow have in common."""
 
     caller: Party
-    """Without a name where it cannot be told, as the called one."""
+    """Has no name if it cannot be identified; the same goes for ``called``."""
     called: Party
     port: int
     protocol: str
@@ -104,13 +104,13 @@ class _FlowKey(NamedTuple):
 
 
 class _Arrival(NamedTuple):
-    """A connection as the called end shows it."""
+    """Server side of a connection."""
 
     member: Member
     end: SocketPair
     life: Lifetime
     target: FlowTarget | None
-    """What a node hands it on to."""
+    """Where a node forwards it to."""
 
 
 def pair(tables: Tables, owners: Owners, after: float = 0.0) -> Pairing:
@@ -122,9 +122,9 @@ class _Pairing:
     def __init__(self, tables: Tables, owners: Owners, after: float) -> None:
         self._tables, self._owners, self._after = tables, owners, after
         self._arrived: dict[tuple[str, int, int, str], list[_Arrival]] = defaultdict(list)
-        """Called ends by protocol, source port, port inside, and group of the called."""
+        """Server sides by protocol, source port, container port and server group."""
         self._callers: dict[tuple[str, int, Via], set[Member]] = defaultdict(set)
-        """Those that were seen to call, by group and port of the called."""
+        """Observed clients by server group and port."""
         self._counts: dict[_FlowKey, list[int]] = defaultdict(lambda: [0, 0])
         self._targets: dict[tuple[object, ...], FlowTarget | None] = {}
         self._result = Pairing()
@@ -168,23 +168,24 @@ class _Pairing:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Counts a connection over a container's own loopback, which is no flow; the table may have both ends."""
+        """Counts a loopback connection, which is not a flow; the table may hold both of its ends."""
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
             self._result.opened += 1
             self._result.accepted += 1
 
     def _network(self, member: Member, address: str) -> str:
-        """Returns the name of the network that a party's own address is of."""
+        """Returns the name of the network that a party's own address belongs to."""
         network = self._owners.owner(member.node_id, address).network
-        # A task on a node whose engine was not asked has no other network of its node.
+        # If its node's engine was not queried: the gateway bridge is a task's only local network.
         return network.name if network else GATEWAY if member.group != member.id else ""
 
     # -- callers ----------------------------------------------------------------------------------------
 
     def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
-        """Returns what a caller's connection leads to, without a name where it cannot be told; ``None`` where it is the
-        node's own."""
+        """Returns the target of an outgoing connection, unnamed if unidentified; ``None`` for the node's own
+        traffic.
+        """
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
         if key not in self._targets:
             self._targets[key] = self._find_target(member, end)
@@ -227,16 +228,18 @@ class _Pairing:
         self._count(_FlowKey(member.party, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Tells whether connections of a node to a container are docker-proxy's, which hands on what comes to the
-        node's port: they are counted there."""
+        """Returns whether a node's connections to a container come from docker-proxy.
+
+        Those are counted at the node's port instead.
+        """
         return (node.node_id, group, port) in self._owners.forwarded
 
     def _other_end(self, end: SocketPair, target: FlowTarget) -> _Arrival | None:
-        """Takes the called end of a connection from those that arrived."""
+        """Removes and returns the matching server side of a connection."""
         arrivals = self._arrived.get((end.protocol, end.local_port, target.port, target.group), [])
         for number, arrival in enumerate(arrivals):
             if arrival.end.remote != end.local:
-                # On some ways somebody else stands in the caller's place.
+                # On some paths a proxy or load balancer appears in place of the client.
                 owner = self._owners.owner(arrival.member.node_id, arrival.end.remote)
                 if target.via is Via.HOST:
                     is_proxy = owner.member is not None and not owner.member.id
@@ -247,7 +250,7 @@ class _Pairing:
             return arrivals.pop(number)
         return None
 
-    # -- called ones whose callers have closed ----------------------------------------------------------
+    # -- servers whose clients have closed --------------------------------------------------------------
 
     def _add_incoming(self, member: Member, end: SocketPair, life: Lifetime) -> None:
         target = None if member.id else self._owners.published(member.node_id, end.local_port, end.protocol)
@@ -255,14 +258,14 @@ class _Pairing:
         self._arrived[end.protocol, end.remote_port, port, group].append(_Arrival(member, end, life, target))
 
     def _name_arrivals(self) -> None:
-        """Names connections of which only the called end was seen."""
+        """Names connections of which only the server side was seen."""
         alike: dict[tuple[object, ...], list[_Arrival]] = defaultdict(list)
         for arrival in chain.from_iterable(self._arrived.values()):
             alike[
                 arrival.member, arrival.end.protocol, arrival.end.local, arrival.end.local_port, arrival.end.remote
             ].append(arrival)
         groups = [(named, ones) for ones in alike.values() if (named := self._find_caller(ones[0]))]
-        # Where a container called, an open connection would have been seen at its own end.
+        # If the client were a container, an open connection would have been seen at its end too.
         external = {named for named, ones in groups if named.caller.name and any(not one.life.closed for one in ones)}
         for named, arrivals in groups:
             if named not in external and (caller := self._real_client(arrivals[0], named)):
@@ -271,7 +274,7 @@ class _Pairing:
                 self._count(named, arrival.life)
 
     def _find_caller(self, arrival: _Arrival) -> _FlowKey | None:
-        """Names a connection by its called end; ``None`` where it is the node's own."""
+        """Names a connection by its server side; ``None`` for the node's own traffic."""
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)
         network = self._owners.owner(member.node_id, end.local).network
@@ -290,7 +293,7 @@ class _Pairing:
                 route for route in (Via.VIP, Via.TASK) if caller in self._callers[member.group, end.local_port, route]
             ]
             if routes == [Via.VIP]:
-                via = Via.VIP  # engines before 18.09 have no balancer of their own: it calls from its own address
+                via = Via.VIP  # engines before 18.09 have no separate load balancer: the client's own address is seen
         elif caller and caller.node_id == member.node_id:
             if self._is_forwarded(caller, member.group, end.local_port):
                 return None
@@ -301,7 +304,7 @@ class _Pairing:
         return _FlowKey(party, member.party, end.local_port, end.protocol, via, name)
 
     def _real_client(self, arrival: _Arrival, key: _FlowKey) -> Party | None:
-        """Returns the container that called through a load balancer, the mesh or a node, if only one can be meant."""
+        """Returns the container that connected through a load balancer, the routing mesh or a node, if unambiguous."""
         remote = arrival.end.remote
         if key.caller.address or _is_container(key.caller) or is_loopback(remote):
             return None
@@ -319,7 +322,7 @@ class _Pairing:
         return parties.pop() if len(parties) == 1 else self._owners.service(clients.pop().group)
 
     def _may_have_called(self, member: Member) -> bool:
-        """Tells whether a container opened connections that its own sockets do not show."""
+        """Returns whether a container opened connections that its own sockets do not show."""
         table = self._tables.get((member.node_id, member.id))
         return table is None or table.opened > table.calls
 

@@ -1,4 +1,4 @@
-"""What traffic tells about a swarm: services that never met, ports that nobody calls, networks that nobody uses."""
+"""Finds what has had no traffic: service dependencies, listening ports and networks."""
 
 from __future__ import annotations
 
@@ -10,41 +10,41 @@ from backends.traffic.flow import Traffic, Via
 
 
 class UnusedDependency(Value, frozen=True, kw_only=True):
-    """Service that names another one, and was never seen talking to it."""
+    """Service that refers to another one but was never seen connecting to it."""
 
     caller: Service
     called: Service
     variable: str
-    """Where it names it: a variable, a label or its command."""
+    """Where the reference is: a variable, a label or the command."""
     no_shared_network: bool
-    """Whether they share no network, so that they cannot talk."""
+    """Whether they share no network, so that they cannot connect."""
 
 
 class UnusedPort(Value, frozen=True, kw_only=True):
-    """Port that nobody called."""
+    """Listening port that received no connections."""
 
     owner: Key
     name: str
     port: int
     protocol: str = "tcp"
     published: bool = False
-    """Whether the outside could call it; the number is the published one then."""
+    """Whether it is reachable from outside; ``port`` is then the published one."""
     loopback: bool = False
-    """Whether nobody can: the container listens on its own loopback only."""
+    """Whether it is unreachable because the container listens on loopback only."""
 
 
 class Unused(Value, frozen=True, kw_only=True):
-    """All of them, of what was read since ``Traffic.since``."""
+    """Everything without traffic since ``Traffic.since``."""
 
     dependencies: tuple[UnusedDependency, ...] = ()
-    """Those that cannot talk come first."""
+    """Those without a shared network come first."""
     ports: tuple[UnusedPort, ...] = ()
-    """Those that nobody can call come first, then published ones."""
+    """Loopback-only ports come first, then published ones."""
     networks: tuple[Network, ...] = ()
 
 
 def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
-    """Compares what services can do with what they did; the same value again for the same traffic and services."""
+    """Compares the services' configuration with their traffic; memoized on traffic and services."""
     if not traffic.since:
         return Unused()
     inputs = (traffic, snapshot.services, snapshot.networks)
@@ -59,7 +59,7 @@ def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
 
 
 def is_up(service: Service) -> bool:
-    """Tells whether a service has running tasks, as far as its engine counts them."""
+    """Returns whether a service has running tasks, as far as its engine counts them."""
     return bool(service.running) or not service.has_counts
 
 
@@ -69,7 +69,7 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
     dependencies = []
     for caller, called, variable in _REFERENCES.get((snapshot.services,), lambda: _references(snapshot)):
         if {caller.id, called.id} <= unread:
-            continue  # one end would tell of both
+            continue  # reading either end would be enough
         if (caller.key, called.key) not in connected and is_up(caller) and is_up(called):
             shared = {n.id for n in index.networks_of(caller) if not n.ingress}
             apart = shared.isdisjoint(n.id for n in index.networks_of(called))
@@ -80,7 +80,7 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
 
 
 def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
-    """Services with others that they name, and where."""
+    """Returns each service with the services it refers to, and where."""
     services = snapshot.services.values()
     return [(one, other.service, other.host.variable) for one in services for other in mentioned(one, snapshot)]
 
@@ -119,7 +119,7 @@ def _owner(container: Container, snapshot: Snapshot) -> Service | Container:
 
 
 def _unused_networks(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...]:
-    # The others are of one node, where a network may have the same name.
+    # Other flows are node-local, where a network may have the same name.
     used = {flow.network for flow in traffic.flows if flow.via in (Via.TASK, Via.VIP, Via.MESH)}
     unread = (snapshot.services[id] for id in _unread(traffic, snapshot) & snapshot.services.keys())
     used |= {network.name for service in unread for network in relations(snapshot).networks_of(service)}

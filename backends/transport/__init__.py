@@ -1,1 +1,1 @@
-"""Transports: every kind of endpoint ends as a private unix socket."""
+"""Transports, which expose every kind of endpoint as a private unix socket."""

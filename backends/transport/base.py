@@ -1,4 +1,4 @@
-"""Transports by the scheme of an endpoint, and the private folders of their sockets."""
+"""Selects the transport for an endpoint's scheme, and manages the private directories of their sockets."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from backends.api import Transport
 from backends.contexts import EndpointSpec
 from backends.errors import Unreachable, Unsupported
 
-#: Longest path that fits into ``sockaddr_un.sun_path`` with its closing zero (unix(7)).
+#: Longest path that fits into ``sockaddr_un.sun_path`` with its terminating NUL (unix(7)).
 MAX_SOCKET_PATH = 107
 
 _PREFIX = "dnet-"
@@ -44,8 +44,10 @@ def transport_for(spec: EndpointSpec) -> Transport:
 
 
 class PrivateDirectory:
-    """Folder for sockets that only this user may enter (0700); removed by ``remove``. The first one of a process
-    removes those left behind by killed processes."""
+    """Socket directory that only this user can access (0700).
+
+    The first one in a process also removes those left behind by killed processes.
+    """
 
     _swept = False
 
@@ -68,13 +70,15 @@ class PrivateDirectory:
         return os.path.join(self.path, name)
 
     def remove(self) -> None:
-        """Removes the folder with its contents; harmless when it is gone."""
+        """Removes the directory and its contents, if it still exists."""
         shutil.rmtree(self.path, ignore_errors=True)
 
 
 def sweep(base: str) -> None:
-    """Removes folders of this user in ``base`` that contain nothing but sockets without a listener. Folders younger
-    than a minute stay, and unreadable ones."""
+    """Removes this user's directories in ``base`` that contain only sockets without a listener.
+
+    Directories that are unreadable or less than a minute old are kept.
+    """
     with contextlib.suppress(OSError), os.scandir(base) as entries:
         for entry in entries:
             if entry.name.startswith(_PREFIX):
@@ -97,7 +101,7 @@ def _remove_dead(folder: os.DirEntry[str]) -> None:
 def _is_dead(path: str) -> bool:
     if not stat.S_ISSOCK(os.lstat(path).st_mode):
         return False
-    # A datagram socket connects to nothing; the error still tells a listener of another type from no listener.
+    # A datagram socket makes no connection, but its error distinguishes a stream listener from no listener.
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect(path)

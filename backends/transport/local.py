@@ -22,7 +22,10 @@ _PLAIN = re.compile(r"[\w./@+=,-]+\Z", re.ASCII)
 
 
 class LocalTransport:
-    """The socket itself, probed on each ``open``; a link in a private folder where its path is too long."""
+    """Uses the engine's socket directly, probing it on each ``open``.
+
+    An overlong path is replaced by a symlink in a private directory.
+    """
 
     shared = None
 
@@ -74,7 +77,7 @@ class LocalTransport:
 
 
 def explain(path: str, error: OSError) -> BackendError:
-    """Explains a failed connect in one sentence with a hint, judging by the file system."""
+    """Translates a failed connect into a message and a hint, based on the file system."""
     original = str(error)
     if isinstance(error, FileNotFoundError):
         return Unreachable(
@@ -137,7 +140,7 @@ def _denied(path: str, original: str) -> PermissionRefused:
 
 
 def _inaccessible_folder(path: str) -> str:
-    """Returns the outermost folder on the path that may not be entered."""
+    """Returns the outermost directory on the path that the user cannot enter."""
     folder = os.path.abspath(path)
     parents = []
     while folder != "/":

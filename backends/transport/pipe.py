@@ -1,7 +1,7 @@
-"""Two-way byte pipes with half-close, and the relay between two of them.
+"""Two-way byte pipes with half-close, and a relay between two of them.
 
-asyncio's own TLS transport cannot close one direction only, and closing the input of an exec needs just that; so TLS is
-done here on memory buffers, where ``close_notify`` may be sent and reading goes on (RFC 8446, 6.1).
+asyncio's TLS transport cannot half-close, which closing an exec's input requires. TLS is therefore done here on memory
+buffers, where reading can continue after sending ``close_notify`` (RFC 8446, 6.1).
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ class TcpPipe(Protocol):
     """Two-way connection with half-close."""
 
     async def read(self) -> bytes:
-        """Returns the next bytes; ``b""`` when the other side sends no more."""
+        """Returns the next bytes; ``b""`` at EOF."""
 
     async def write(self, data: bytes) -> None:
-        """Sends; waits while the other side does not take it."""
+        """Sends data with back pressure."""
 
     async def write_eof(self) -> None:
         """Closes the sending direction only."""
@@ -103,7 +103,7 @@ class TlsPipe:
         await self._flush()
 
     async def write_eof(self) -> None:
-        """Sends ``close_notify``; reading goes on."""
+        """Sends ``close_notify``; reading can continue."""
         with contextlib.suppress(ssl.SSLError):
             self._tls.unwrap()
         with contextlib.suppress(OSError):
@@ -125,7 +125,7 @@ class TlsPipe:
 
 
 async def relay(first: TcpPipe, second: TcpPipe) -> None:
-    """Copies both ways until both have ended, passing on half-closes; an error of either ends both."""
+    """Copies in both directions until both have ended, forwarding half-closes. An error in either ends both."""
     tasks = [asyncio.create_task(_copy(first, second)), asyncio.create_task(_copy(second, first))]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)

@@ -50,8 +50,11 @@ class SshTransport:
         sudo: bool = False,
         on_reconnect: Callable[[], None] | None = None,
     ) -> None:
-        """``resolve`` is called at the first ``open`` and after ``allow``. ``sudo`` permits trying ``sudo -n docker``
-        where the mapping leaves it open. ``on_return`` is called when a lost connection is back by itself."""
+        """``resolve`` is called on the first ``open`` and after ``allow``.
+
+        ``sudo`` permits trying ``sudo -n docker`` unless the mapping decides. ``on_reconnect`` is called when a lost
+        connection has reconnected by itself.
+        """
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
         self.on_reconnect = on_reconnect
         self._resolution: Resolution | None = None
@@ -63,14 +66,14 @@ class SshTransport:
         self._opening = asyncio.Lock()
         self._was_up = False
         self.direct: DirectClient | None = None
-        """Way past the relay for reads, where the socket is forwarded."""
+        """Client that bypasses the relay for reads, if the socket is forwarded."""
         self.reach = Reach()
         self.on_change: Callable[[], None] = lambda: None
         """Called after each change of ``reach``."""
 
     @property
     def endpoint(self) -> str:
-        """``ssh://user@host:port`` once it is known, else the text that it was made from."""
+        """``ssh://user@host:port`` once known, else the text that the transport was created from."""
         return self._link.target.url if self._link is not None else self._endpoint
 
     @property
@@ -84,10 +87,10 @@ class SshTransport:
         return self._link
 
     async def open(self) -> str:
-        """Connects where necessary, finds a way to the engine, and relays it. Waits while the user is asked.
+        """Connects if necessary, finds a route to the engine, and relays it. Waits while the user is prompted.
 
-        Raises ``AuthRefused`` or ``HostKeyRefused`` (again at once, until ``allow``), ``PermissionRefused``,
-        ``Unreachable`` or ``TimedOut``.
+        Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``. ``AuthRefused`` and ``HostKeyRefused`` are raised
+        again immediately until ``allow``.
         """
         async with self._opening:
             try:
@@ -106,7 +109,7 @@ class SshTransport:
             self._directory = None
 
     async def allow(self) -> None:
-        """Permits another attempt at the user's request: resolves anew, and forgets refusals and declined questions."""
+        """Permits another attempt at the user's request: resolves again, and forgets refusals and declined prompts."""
         for target in self.reach.targets:
             self._pool.allow(target)
         self._resolution = None
@@ -124,7 +127,7 @@ class SshTransport:
             self._resolution = await self._resolve()
             self._update_reach(targets=self._resolution.targets, skipped=self._resolution.skipped)
             if self._link is not None and self._link.target not in self._resolution.targets:
-                await self._release_link()  # another login is wanted now
+                await self._release_link()  # the target has changed
             if not self._resolution.targets:
                 raise Unreachable("This is the node itself: it is not reached over SSH.")
         if self._link is None:
@@ -162,8 +165,11 @@ class SshTransport:
         await self._stack.aclose()
 
     async def _connect(self, targets: tuple[SshTarget, ...]) -> SshLink:
-        """Returns the link of the first target that comes up. A refusal ends the search, since it is the machine's own:
-        the others lead to the same machine, and a second refused login is one nearer to a ban."""
+        """Returns the link of the first target that connects.
+
+        A refusal ends the search: the other targets lead to the same machine, and each failed login brings a ban
+        closer.
+        """
         first_error: BackendError | None = None
         unknown: SshTarget | None = None
         dead: set[str] = set()
@@ -203,7 +209,7 @@ class SshTransport:
 
     @contextlib.contextmanager
     def _report_progress(self, link: SshLink) -> Iterator[None]:
-        """Reports a link's state while it is being opened: that may take as long as a user takes to answer."""
+        """Reports a link's state while it opens, which can take as long as the user needs to answer a prompt."""
         unsubscribe = link.on_change(lambda: self._update_reach(link=link.report))
         try:
             yield
@@ -221,7 +227,7 @@ class SshTransport:
             self._stack.callback(callbacks.remove, callback)
 
     def _on_link_change(self, link: SshLink) -> None:
-        """Reports the return of a connection. One that ends takes all relayed ones with it, by itself."""
+        """Reports a reconnect. A lost connection closes its relayed connections by itself."""
         self._update_reach(link=link.report)
         phase = link.report.phase
         if phase is LinkPhase.LOST:
@@ -235,7 +241,7 @@ class SshTransport:
     async def _channel(self, client: Client) -> SSHChannel[bytes]:
         link, access = self._link, self._access
         if link is None or access is None or link.report.phase is not LinkPhase.UP:
-            raise Disconnected("There is no SSH connection.")  # open() brings it back, and has the reason
+            raise Disconnected("There is no SSH connection.")  # open() reconnects, and knows the reason
         if access.socket:
             return await open_unix(link, client.remote, access.socket)
 
@@ -246,8 +252,7 @@ class SshTransport:
 
     @property
     def _single_session(self) -> bool:
-        """True if the server was found to allow one session only: the events would take it, and leave none for
-        requests."""
+        """True if the server allows only one session: the event stream would take it and leave none for requests."""
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
 
@@ -282,7 +287,7 @@ class SshTransport:
 
     @property
     def _limited_sessions(self) -> Sessions | None:
-        """Sessions of an open connection of which every use takes one."""
+        """The session counter, if the connection is up and every request needs a session."""
         link, access = self._link, self._access
         if link is None or access is None or access.socket or link.report.phase is not LinkPhase.UP:
             return None
@@ -326,6 +331,7 @@ def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *,
 
 
 def default_transport(spec: EndpointSpec) -> SshTransport:
-    """Creates the transport for programs without a pool of their own: nobody is asked, nothing is shared with other
-    endpoints."""
+    """Creates a transport for callers without their own pool: it never prompts, and shares nothing with other
+    endpoints.
+    """
     return transport_of(spec, SshPool(), TargetResolver())

@@ -117,7 +117,7 @@ class TcpTransport:
             finally:
                 server.close()
         except (OSError, ssl.SSLError, TimeoutError, asyncio.CancelledError):
-            pass  # the client sees its connection end and asks open() for the reason
+            pass  # the client sees the disconnect, and gets the reason from open()
         finally:
             client.close()
             self._clients.discard(task)
@@ -162,7 +162,7 @@ def _reason(error: BaseException) -> str:
 
 
 def refused_certificate(spec: EndpointSpec, reason: str, original: str = "") -> PermissionRefused:
-    """Returns the error of an engine that wants another client certificate, or one at all."""
+    """Returns the error for an engine that rejects the client certificate, or requires one."""
     has_certificate = spec.tls is not None and spec.tls.cert is not None
     verdict = "refuses our certificate" if has_certificate else "requires a client certificate"
     return PermissionRefused(

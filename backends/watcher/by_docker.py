@@ -1,5 +1,4 @@
-"""Load through docker's stats API, for engines whose machine runs no program of ours: dear, so that it is asked
-seldom."""
+"""Load from Docker's stats API, for nodes that cannot run the watcher. It is expensive, so it is polled rarely."""
 
 from __future__ import annotations
 
@@ -15,13 +14,13 @@ from backends.model import Container
 from backends.model.load import ID_LENGTH
 from backends.watcher.reports import ContainerCounters, LoadReport, NodeCounters
 
-#: Seconds of CPU that one answer takes the engine, and the share of a core that all may take.
+#: Engine CPU seconds per response, and the share of a core that all requests together may use.
 _REQUEST_COST, _CPU_BUDGET = 0.01, 0.02
-#: Requests at once: an engine before 23.0 takes a second for each.
+#: Concurrent requests: engines before 23.0 take a second for each.
 _MAX_CONCURRENT = 8
-#: Containers of a node up to which each round reads all. Of more, it reads those on screen and ``_TURN`` others.
+#: Up to this many containers per node, each round reads all. Above it, those on screen and ``_BATCH_SIZE`` others.
 READ_ALL_LIMIT, _BATCH_SIZE = 200, 10
-#: Seconds between the first two readings of a container: only two tell how much is used.
+#: Seconds between the first two samples of a container: a rate needs two.
 _SECOND_SAMPLE_DELAY = 2.0
 
 
@@ -32,12 +31,14 @@ async def reports(
     memory: int,
     shown: Callable[[], Collection[str] | None],
 ) -> AsyncIterator[LoadReport]:
-    """Reads the running containers again and again, at the pace that ``_SHARE`` allows. ``memory`` is the machine's,
-    which the engine gives as the limit of those that have none. ``shown`` names those on screen; ``None`` where
-    somebody waits for all. Raises ``BackendError`` once the engine is gone."""
+    """Polls the running containers as fast as ``_CPU_BUDGET`` allows.
+
+    ``memory`` is the machine's total, which the engine reports as the limit of containers without one. ``shown``
+    returns the containers on screen, or ``None`` if all are needed. Raises ``BackendError`` once the engine is gone.
+    """
     loop = asyncio.get_running_loop()
     gate = asyncio.Semaphore(_MAX_CONCURRENT)
-    polled: dict[str, None] = {}  # what was asked for, the longest ago first
+    polled: dict[str, None] = {}  # least recently polled first
     owed = 0.0  # time until which the budget is spent
 
     async def fetch_stats(id: str) -> ContainerCounters | BackendError:
@@ -46,7 +47,7 @@ async def reports(
                 params = {"stream": "false", "one-shot": "true"}
                 return counters(await engine.call("GET", f"/containers/{id}/stats", params=params), memory)
             except (ApiError, TimedOut) as error:
-                return error  # it has just ended, or hangs; an engine that is gone ends it all
+                return error  # it just stopped, or hangs; other errors end the polling
 
     async def read(names: Sequence[str], running: Mapping[str, str], pause: float, again: bool = False) -> LoadReport:
         started = loop.time()
@@ -80,7 +81,7 @@ async def reports(
             yield await read(new, running, pause, again=True)
         while (left := owed - loop.time()) > 0:
             await asyncio.sleep(min(left, _SECOND_SAMPLE_DELAY) if is_partial else left)
-            # Who scrolls does not wait for the round, as long as the budget is not overdrawn by more than a burst.
+            # Scrolling does not wait for the next round, unless the budget is overdrawn by more than one burst.
             now = shown()
             unread = now is None or any(name in running and name not in polled for name in now)
             if is_partial and unread and owed - loop.time() < READ_ALL_LIMIT * _REQUEST_COST / _CPU_BUDGET:
@@ -88,7 +89,7 @@ async def reports(
 
 
 def counters(stats_json: Any, machine_memory: int) -> ContainerCounters:
-    """Reads an answer of the stats API. ``machine`` is the memory of the machine."""
+    """Parses a response of the stats API."""
 
     def number(*path: str) -> int:
         return int(nested(stats_json, *path) or 0)

@@ -9,15 +9,15 @@ from collections.abc import Collection, Mapping, Sequence
 
 from backends.model.load import Load
 
-#: Seconds of which the highest values are kept together.
+#: Seconds per step; each step stores the peak values.
 STEP = 5
 #: Values kept of each step: CPU, memory, bytes received, sent, read and written.
 _WIDTH = 6
-#: Steps kept of each container, of many containers fewer: so many together.
+#: Steps stored per container, and in total; with many containers each gets fewer.
 SHORT, MAX_TOTAL_STEPS = 48, 100_000
-#: Steps kept of those that were on screen or marked, and the number of these, the latest.
+#: Steps stored for containers that were on screen or marked, and how many of the latest such containers.
 LONG, MAX_PINNED = 120, 300
-#: Where the upper half of a number of 32 bits stands among halves. It is the number to 1 in 128: enough for a graph.
+#: Index of the upper 16 bits of a 32-bit float. They are precise to 1 in 128, which is enough for a graph.
 _UPPER = 1 if sys.byteorder == "little" else 0
 
 #: Names of containers, and the values of each.
@@ -29,14 +29,14 @@ class LoadHistory:
 
     def __init__(self) -> None:
         self._steps: dict[str, deque[_Step]] = {}
-        """By node: one value after another costs 10,000 containers a fourth of what an object for each does."""
+        """By node. For 10,000 containers, flat arrays take a quarter of the memory of one object each."""
         self._last: dict[str, int] = {}
         """Number of each node's last step."""
         self._pinned: dict[str, array[int]] = {}
-        """Values of those of which ``LONG`` steps are kept."""
+        """Values of the containers for which ``LONG`` steps are stored."""
 
     def pin(self, names: Collection[str]) -> None:
-        """Remembers these for longer: they are on screen, or marked."""
+        """Stores a longer history for these containers, which are on screen or marked."""
         for name in names:
             self._pinned[name] = self._pinned.pop(name) if name in self._pinned else self._values(name)
         for name in list(self._pinned)[:-MAX_PINNED]:
@@ -54,14 +54,14 @@ class LoadHistory:
         values = array("H", exact.tobytes())[_UPPER::2]
         before = steps[-1] if steps else (names, values)
         for name in self._pinned.keys() & set(before[0]) - loads.keys():
-            self._pinned[name] = array("H")  # it has ended: when it is back, its graph begins anew
+            self._pinned[name] = array("H")  # it has stopped; its graph starts over if it comes back
         if before[0] == names:
-            names = before[0]  # one for all steps
+            names = before[0]  # share one tuple between steps
         if steps and not passed:
-            # Halves have the order of their numbers.
+            # The upper halves sort like the floats they come from.
             values = array("H", map(max, before[1] if names is before[0] else _in_order(before, names), values))
             steps.pop()
-        new = min(max(1, passed), LONG) if steps else 1  # a reading is of all the time since the one before
+        new = min(max(1, passed), LONG) if steps else 1  # a sample covers all the time since the previous one
         steps.extend([(names, values)] * new)
         count = sum(len(one[-1][0]) for one in self._steps.values())
         while len(steps) > min(SHORT, 1 + MAX_TOTAL_STEPS // (count or 1)):

@@ -1,4 +1,4 @@
-"""Counters of a node's containers turned into load."""
+"""Converts the counters of a node's containers into load."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ from msgspec.structs import replace
 from backends.model.load import Load, NodeLoad, PackedLoads, pack
 from backends.watcher.reports import ContainerCounters, LoadReport
 
-#: Weight of the newest reading in what jumps from one to the next: the time spent waiting for the CPU limit, our cost.
+#: Weight of the newest sample in the moving averages of CPU throttling and of our own cost.
 _NEWEST = 0.2
 
-#: Counters of a node are kept packed: as objects, those of 10,000 containers take 3 MB more.
+#: A node's counters are stored packed: as objects, those of 10,000 containers take 3 MB more.
 _pack, _unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(dict[str, ContainerCounters]).decode
 
 
 class Meter:
-    """What is remembered of one node between two reports."""
+    """State of one node between two reports."""
 
     def __init__(self, by: str, hidden: bool = False) -> None:
         self._by, self._hidden = by, hidden
@@ -24,7 +24,7 @@ class Meter:
         self._last = _pack({})
         self._loads = PackedLoads({})
         self._read: dict[str, float] = {}
-        """When docker was asked for each container. It is asked in turns: what a report lacks keeps its figures."""
+        """When Docker was last polled for each container. It is polled in turns, so omitted ones keep their metrics."""
 
     def update(self, report: LoadReport, now: float) -> NodeLoad | None:
         """Returns the load since the last report, ``None`` for the first one. ``now`` is in seconds since the epoch."""
@@ -75,8 +75,10 @@ class Meter:
 
 
 def _load(old: ContainerCounters, new: ContainerCounters, seconds: float, previous: Load | None) -> Load:
-    """Load between two readings. A counter that fell is that of a container that was started anew. ``known`` is the
-    load before: the time spent waiting is that of the last readings, since it comes in bursts."""
+    """Returns the load between two samples. A counter that decreased means that the container restarted.
+
+    ``previous`` is the last load; throttling is averaged with it because it comes in bursts.
+    """
     if new.cpu < old.cpu:
         old = new
     periods = new.periods - old.periods

@@ -1,7 +1,7 @@
-"""Reads the kernel's counters of a node and of its containers. Its source is sent to the node as it is.
+"""Reads the kernel's counters for a node and its containers. Its source is sent to the node verbatim.
 
-Only the standard library, as of Python 3.4. ``reports.py`` says what it writes and what it is told. Nothing is written
-to the node.
+Uses only the standard library of Python 3.4. ``reports.py`` defines its input and output. It writes no files on the
+node.
 """
 
 import json
@@ -15,17 +15,17 @@ import time
 
 CGROUPS = "/sys/fs/cgroup"
 PROC = "/proc"
-#: Seconds without a line after which it ends: the connection is dead.
+#: Seconds without input before it exits: the connection is dead.
 SILENCE = 60
-#: Seconds between two looks at what hardly ever changes, about.
+#: Approximate seconds between reads of values that rarely change.
 RARELY = 15.0
-#: Seconds that a closed connection stays in the tables, and between two looks at tables where nothing seems to move.
+#: Seconds that a closed connection stays in the tables, and between reads of tables that seem unchanged.
 TIME_WAIT, STILL = 60.0, 600.0
-#: Connections of a container that are told of; the kernel's own counts tell how many there were.
+#: Maximum connections reported per container; the kernel's counters give the real total.
 MAX_CONNECTIONS = 5000
-#: Seconds of CPU time that may pass until figures get a turn again.
+#: CPU seconds spent on sockets before metrics get another turn.
 PART = 0.05
-#: Characters of a command line.
+#: Maximum length of a command line, in characters.
 WIDTH = 1000
 #: Bytes that are read of a file; a container can make its socket tables any size.
 MAX_BYTES = 16 << 20
@@ -63,8 +63,8 @@ def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> b
         return b""
     try:
         parts = [os.read(file, 65536)]
-        # The kernel fills a page as far as whole lines fit: less is the end. To ask for it takes a second walk through
-        # all sockets of the machine.
+        # The kernel fills a page with whole lines, so a shorter read is the end. Another read would walk through all
+        # sockets of the machine again.
         size = len(parts[0])
         while len(parts[-1]) > 3500 and size <= limit:
             parts.append(os.read(file, 65536))
@@ -77,24 +77,24 @@ def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> b
 
 
 def status(pid: str) -> "list[bytes]":
-    """Returns the fields of a process after its name; none where it has ended."""
+    """Returns the fields of /proc/PID/stat after the name; empty if the process has exited."""
     return content(PROC + "/" + pid + "/stat").rpartition(b")")[2].split()
 
 
 class WatchedContainer:
-    """Reads the counters of a container. Its files stay open, which makes the next time six times cheaper."""
+    """Reads a container's counters. Its files stay open, which makes later reads six times cheaper."""
 
     #: Highest descriptor that may stay open.
     max_files = 0
-    #: Whether the processes of others cannot be seen.
+    #: Whether other users' processes are hidden.
     hidden = False
-    #: Number of the node's own network.
+    #: Inode that identifies the host network namespace.
     node_network = 0
 
     def __init__(self, name: str, group: str) -> None:
         self.name, self.group = name, group
         self.files = {}  # type: dict[str, int]
-        self.process = -1  # folder of its oldest process, which lives as long as it does
+        self.process = -1  # /proc directory of its oldest process, which lives as long as the container
         self.network = 0
         self.here = False  # whether it has a process on this node
         self.cpu = self.seen = 0
@@ -131,8 +131,10 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Reads its CPU time, and returns it where it tells whether anything has happened: 0 where the kernel counts in
-        ticks, which miss what is short. All is opened anew where it was started again."""
+        """Reads its CPU time, and reopens its files if it was restarted.
+
+        Returns the time if it reliably shows activity; 0 if the kernel counts in ticks, which miss short bursts.
+        """
         usage = self.read("cpu")
         if not usage and self.group:
             self.close()
@@ -140,7 +142,7 @@ class WatchedContainer:
         self.cpu = number(usage) if VERSION == 1 else number(usage, b"usage_usec ") * 1000
         if not self.here:
             pids = self.processes()
-            fields = [(status(pid), pid) for pid in pids]  # read once: any of them may end meanwhile
+            fields = [(status(pid), pid) for pid in pids]  # read once: any of them may exit meanwhile
             ages = {int(stat[19]): pid for stat, pid in fields if stat}
             try:
                 self.process = os.open(PROC + "/" + ages[min(ages)], os.O_RDONLY)
@@ -151,25 +153,25 @@ class WatchedContainer:
         return self.cpu if self.cpu % 1000000 else 0
 
     def processes(self) -> "list[str]":
-        """Returns the numbers of its processes, also of those in groups of their own below."""
+        """Returns its PIDs, including those in nested cgroups."""
         pids = []  # type: list[str]
         for folder, _folders, _files in os.walk(os.path.dirname(self.path("cpu"))):
             pids += content(folder + "/cgroup.procs").decode().split()
-        return [pid for pid in pids if pid != "0"]  # 0: on another node on this kernel
+        return [pid for pid in pids if pid != "0"]  # 0: belongs to another node that shares this kernel
 
     def of_network(self, name: str) -> bytes:
-        """Returns a file about its network; nothing where that is the node's own."""
+        """Returns a file from its /proc/PID/net; empty if it uses the host network."""
         return b"" if self.process < 0 or self.network == self.node_network else content("net/" + name, self.process)
 
     def list_processes(self) -> "list[list[object]]":
-        """Returns what ``reports.Process`` holds of each of its processes. Users have their names on the node."""
+        """Returns the fields of ``reports.ProcessInfo`` for each of its processes, with the node's user names."""
         lines = [line.split(":") for line in content("/etc/passwd").decode("utf-8", "replace").splitlines()]
         users = {fields[2]: fields[0] for fields in lines if len(fields) > 2}
         rows = []  # type: list[list[object]]
         for pid in self.processes():
             folder, fields = PROC + "/" + pid, status(pid)
             uids = content(folder + "/status").partition(b"\nUid:")[2].split()
-            if fields and uids:  # else it has just ended
+            if fields and uids:  # otherwise it has just exited
                 user = uids[1].decode()
                 cmdline = (
                     content(folder + "/cmdline", limit=4 * WIDTH).replace(b"\0", b" ").strip()
@@ -183,8 +185,10 @@ class WatchedContainer:
         return rows
 
     def read_counters(self, now: float) -> "list[float]":
-        """Returns what ``reports.Counters`` holds; what it was while the container has used no CPU. Nothing of one that
-        has no process here: it begins just now, or belongs to another node on this kernel."""
+        """Returns the fields of ``reports.ContainerCounters``, cached while the container uses no CPU.
+
+        Empty if it has no process here: it is just starting, or belongs to another node that shares this kernel.
+        """
         cpu = self.sample_cpu()
         if cpu and cpu == self.seen and now < self.complete:
             return self.counters
@@ -230,16 +234,19 @@ class Table:
 
     def __init__(self) -> None:
         self.in_use, self.until = 0, float("inf")
-        self.quiet = True  # nobody but listeners
+        self.quiet = True  # only listeners
         self.listens = set()  # type: set[tuple[str, str]]
         self.known = {}  # type: dict[tuple[str, str, str], bool] # whether they were closed when they were told
 
 
 class Sockets:
-    """Follows the sockets of a container. To read a table takes milliseconds, since the kernel walks through those of
-    the whole machine: that is only done where counters have moved."""
+    """Tracks a container's sockets.
 
-    resolver = "0B00007F" if sys.byteorder == "little" else "7F00000B"  # docker's own, on 127.0.0.11
+    Reading a table takes milliseconds, since the kernel walks all sockets of the machine, so it is only done when
+    counters have changed.
+    """
+
+    resolver = "0B00007F" if sys.byteorder == "little" else "7F00000B"  # Docker's DNS server, 127.0.0.11
 
     def __init__(self) -> None:
         self.seen, self.until = 0, 0.0
@@ -253,7 +260,7 @@ class Sockets:
         if self.network != container.network:
             self.network, self.until = container.network, 0.0
             for table in self.tables.values():
-                table.until = 0.0 if table.in_use or table.known else table.until  # it was started again
+                table.until = 0.0 if table.in_use or table.known else table.until  # it was restarted
         if cpu and cpu == self.seen and now < self.until:
             return {}
         counts = container.of_network("snmp").split(b"Tcp:")
@@ -296,7 +303,7 @@ class Sockets:
         return fields
 
     def _read(self, text: bytes, protocol: str, table: Table) -> "dict[tuple[str, str, str], int]":
-        """Returns the states of the connections in a table, and notes who listens."""
+        """Returns the states of the connections in a table, and records its listeners."""
         table.listens, states = set(), {}
         for line in text.decode().split("\n")[1:-1]:  # the last line may be cut
             _number, local, remote, code, _rest = line.split(None, 4)
@@ -305,7 +312,7 @@ class Sockets:
                 continue
             if state == 10 or (protocol == "udp" and remote.endswith(":0000")):
                 table.listens.add((protocol, local))
-            elif state not in (2, 3, 7):  # attempts, and those that are not connected
+            elif state not in (2, 3, 7):  # connecting or unconnected sockets
                 states[protocol, local, remote] = state
         return states
 
@@ -321,7 +328,7 @@ class WatchedNode:
         self.walk = 0.0
 
     def find(self, now: float) -> None:
-        """Finds those that are here now. Folders without any are looked at rarely."""
+        """Updates the list of containers. Directories without any are rarely rescanned."""
         if now >= self.walk:
             self.walk, self.parents = now + RARELY, []
             for folder, folders, _files in os.walk(self.root):
@@ -332,7 +339,7 @@ class WatchedNode:
         try:
             listed = [os.listdir(folder) for folder in self.parents]
         except OSError:
-            self.walk = 0.0  # a folder has gone with its containers: all are looked at next time
+            self.walk = 0.0  # a directory vanished with its containers: rescan all next time
             return
         if listed == self.listed:
             return
@@ -347,7 +354,7 @@ class WatchedNode:
                 self.containers[name] = WatchedContainer(name, groups[name])
 
     def read_counters(self, folders: "list[str]") -> "list[float]":
-        """Returns what ``reports.NodeCounters`` holds; ``folders`` are in the file systems to measure."""
+        """Returns the fields of ``reports.NodeCounters``; ``folders`` are on the file systems to measure."""
         times, memory = content(PROC + "/stat"), content(PROC + "/meminfo")
         user, nice, system, _idle, _waiting, irq, soft = map(int, times.split(None, 8)[1:8])
         total, free = number(memory, b"MemTotal:") * 1024, number(memory, b"MemAvailable:") * 1024
@@ -363,30 +370,30 @@ class WatchedNode:
 
 
 class Pace:
-    """Says when to read next: as often as wanted, within a share of a core."""
+    """Schedules reads: as often as requested, within a share of a core."""
 
     def __init__(self, share: float, second: float = float("inf")) -> None:
-        self.share, self.second = share, second  # the second round comes after so many seconds at most
+        self.share, self.second = share, second  # maximum delay of the second round, in seconds
         self.wanted, self.every, self.due, self.first = 0.0, 0.0, float("inf"), True
-        self.round = 0.0  # when it began
-        self.began = 0.0  # CPU time at the beginning of this part of it
+        self.round = 0.0  # start time of the round
+        self.began = 0.0  # CPU time at the start of this part of the round
         self.last = (0.0, 0.0)  # (time, CPU time) at the last report
 
     def set_interval(self, seconds: float, restart: bool = False) -> None:
-        """Takes what is wanted; anything new begins at once."""
+        """Sets the requested interval; a change takes effect immediately."""
         if seconds != self.wanted or restart:
             self.wanted = self.every = seconds
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
     def start(self, part: bool = False) -> float:
-        """Begins a round, or another part of it, and returns the time."""
+        """Starts a round, or its next part, and returns the time."""
         now, self.began = time.monotonic(), time.process_time()
         if not part:
             self.round = now
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Writes the report of a round, or a part of it: also what it cost, and how long rounds take."""
+        """Writes the report of a round or part, including its cost and the current interval."""
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()
         at_once = self.first and part and now < self.round + 1
@@ -400,13 +407,13 @@ class Pace:
 
 
 class Program:
-    """Writes what is wanted until its input ends."""
+    """Writes the requested reports until end of input."""
 
     def __init__(self) -> None:
         self.node = WatchedNode()
-        self.load, self.traffic = Pace(0.016, second=0.5), Pace(0.028)  # 2 and 3 %, less what is between
+        self.load, self.traffic = Pace(0.016, second=0.5), Pace(0.028)  # 2 and 3 %, minus overhead
         self.processes_of = ""  # the container whose processes are wanted
-        self.folders = [""]  # those with docker's files and with containerd's
+        self.folders = [""]  # Docker's and containerd's data directories
         self.reported = {}  # type: dict[str, list[float]]
         self.own = WatchedContainer("", "")
         self.own.process, self.own.here = os.open(PROC + "/self", os.O_RDONLY), True
@@ -415,7 +422,7 @@ class Program:
         self.input = b""
 
     def run(self) -> None:
-        """Reads until the input ends, or is silent."""
+        """Runs until the input ends or goes idle."""
         hello = {"by": "python", "cgroups": VERSION, "order": sys.byteorder, "hidden": WatchedContainer.hidden}
         write('{"hello":%s}\n' % compact(hello))
         while True:
@@ -431,8 +438,8 @@ class Program:
                 self.read_traffic(self.traffic.start(part=bool(self.turn)))
 
     def listen(self, data: bytes) -> None:
-        """Takes lines of the input. Those that are no objects are for the program in awk."""
-        signal.alarm(SILENCE)  # ends it, even while it waits for somebody to read what it writes
+        """Handles input lines. Those that are not JSON objects are meant for the awk program."""
+        signal.alarm(SILENCE)  # exits even while blocked on writing
         *lines, self.input = (self.input + data).split(b"\n")
         for line in lines:
             if line.startswith(b"{"):
@@ -443,7 +450,7 @@ class Program:
                 self.traffic.set_interval(request.get("traffic", 0.0))
 
     def read_load(self, now: float) -> None:
-        """Writes the figures that have changed, and the processes of one container."""
+        """Writes the metrics that have changed, and the processes of one container."""
         self.node.find(now)
         changed = {}
         for name, container in self.node.containers.items():
@@ -455,17 +462,19 @@ class Program:
             del self.reported[name]
         selected = self.node.containers.get(self.processes_of)
         processes = selected.list_processes() if selected else []
-        if processes:  # else it is on another node
+        if processes:  # otherwise it is on another node
             write('{"processes":%s}\n' % compact({"of": self.processes_of, "at": now, "processes": processes}))
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
-        """Writes the sockets that have changed, in parts: figures come between them."""
+        """Writes the sockets that have changed, in parts, so that metrics are not delayed."""
         gone = []  # type: list[str]
         if not self.turn:
             self.node.find(now)
             ended = [name for name in self.sockets if name and name not in self.node.containers]
-            gone = [name for name in ended if self.sockets.pop(name).listens is not None]  # those that were told of
+            gone = [
+                name for name in ended if self.sockets.pop(name).listens is not None
+            ]  # only those that were reported
             self.turn = list(self.node.containers.values()) + [self.own]
         changed = {}
         while self.turn and time.process_time() < self.traffic.began + PART:
@@ -490,7 +499,7 @@ def write(text: str) -> None:
 
 
 def rename(title: str) -> None:
-    """Makes the list of processes show this in place of the command line."""
+    """Replaces the command line shown in the process list."""
     try:
         fields = status("self")
         start, end = int(fields[45]), int(fields[46])
@@ -502,12 +511,12 @@ def rename(title: str) -> None:
 
 
 def main() -> None:
-    """Makes room for open files and begins."""
+    """Raises the open file limit and runs."""
     rename(sys.argv[-1])
     _soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     limit = 65536 if hard == resource.RLIM_INFINITY else min(hard, 65536)
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
-    WatchedContainer.max_files = limit // 2  # the others are for the folder of each container's process
+    WatchedContainer.max_files = limit // 2  # the rest are for each container's /proc directory
     WatchedContainer.hidden = not content(PROC + "/1/stat")
     WatchedContainer.node_network = os.stat(PROC + "/self/net/dev").st_ino
     signal.alarm(SILENCE)

@@ -1,4 +1,4 @@
-"""The command that starts the program on a node, and what is written to its input first."""
+"""Command that starts the watcher on a node, and its initial input."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ import functools
 import zlib
 from importlib.resources import files
 
-#: What the node's list of processes shows.
+#: Name shown in the node's process list.
 TITLE = "dnet-tui reads load"
 
-#: First line of the input; the programs for Python and for awk are the next two. A Python may be too old, or be there
-#: without its library. Awk cannot wait for time and input at once: it gets an empty line each second.
+#: First input line; the next two are the Python and awk programs. Python may be too old or lack its standard library.
+#: Awk cannot wait for a timer and input at once, so it gets an empty line each second.
 _CHOOSE = (
     'for python in python3 /usr/libexec/platform-python "${DNET_TUI_PYTHON:-false}"; do '
     'if "$python" -ISc "import enum, json, resource, zlib" </dev/null 2>/dev/null; then '
@@ -24,14 +24,16 @@ _CHOOSE = (
 
 
 def command() -> str:
-    """The line for the login shell there, whatever shell that is: the rest comes as input. It leaves the current
-    directory first, where relative entries of ``PATH`` and the like would find other users' files."""
+    """Returns the command line for the node's login shell, whichever shell that is; the rest arrives as input.
+
+    It first leaves the current directory, where relative ``PATH`` entries could pick up other users' files.
+    """
     return f"""cd /; exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
 
 
 @functools.cache
 def source() -> bytes:
-    """What is written to its input first; lines of ``Wanted`` follow."""
+    """Returns the initial input; ``WatchRequest`` lines follow it."""
     folder = files("backends.watcher")
     python = binascii.b2a_base64(zlib.compress(folder.joinpath("on_node.py").read_bytes(), 9), newline=False)
     awk = folder.joinpath("on_node.awk").read_bytes().replace(b"\\", b"\\\\").replace(b"\n", b"\\n")

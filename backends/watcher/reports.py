@@ -1,5 +1,7 @@
-"""What the program on a node writes, a JSON object per line, and what it is told. Containers are named by the first
-``ID_LENGTH`` digits of their IDs; the node's own sockets have the empty name."""
+"""Input and output of the watcher on a node, one JSON object per line.
+
+Containers are identified by the first ``ID_LENGTH`` digits of their IDs; the node's own sockets have an empty ID.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +12,7 @@ from backends.model.load import NEAR_LIMIT
 
 
 class ContainerCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """Counters of a container; all that grow do so since its start. They are read by place: a new one goes to the
-    end."""
+    """Counters of a container, cumulative since it started. They are decoded by position: add new ones at the end."""
 
     cpu: int
     """Nanoseconds of CPU time."""
@@ -27,11 +28,11 @@ class ContainerCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     written: int = 0
     processes: int = 0
     periods: int = 0
-    """Periods in which the CPU limit counted."""
+    """Periods in which the CPU limit was enforced."""
     throttled: int = 0
-    """Of these, the ones in which it had to wait."""
+    """Periods in which it was throttled."""
     killed: int = 0
-    """Processes that were killed for memory."""
+    """Processes killed by the OOM killer."""
 
 
 class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
@@ -41,19 +42,19 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """Seconds of CPU time of all cores."""
     cores: int
     memory: int
-    """Bytes that it has."""
+    """Total memory in bytes."""
     memory_used: int
     """Bytes that are not available to new processes."""
     disk: int = 0
-    """Size in bytes of the file system with docker's files; 0 where it cannot be read."""
+    """Size in bytes of the file system with Docker's data; 0 if unreadable."""
     disk_free: int = 0
     image_disk: int | None = None
-    """The same for containerd's images; ``None`` where that is not wanted."""
+    """The same for containerd's images; ``None`` if not requested."""
     image_disk_free: int = 0
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free) of the fuller one. With one unread, only a shortage on the other is worth reporting."""
+        """(size, free) of the fuller disk. If one is unreadable, the other is reported only when nearly full."""
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
         size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)
@@ -61,14 +62,14 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
 
 class LoadReport(msgspec.Struct, frozen=True):
-    """Figures of one round: those that differ from the round before."""
+    """Metrics of one round that differ from the previous round."""
 
     at: float
     """Monotonic seconds of the node."""
     every: float
     """Seconds until the next round."""
     cost: float
-    """What the program took since the last round, in percent of one core."""
+    """CPU used by the watcher since the last round, in percent of one core."""
     node: NodeCounters
     changed: dict[str, ContainerCounters] = {}
     gone: tuple[str, ...] = ()
@@ -79,18 +80,18 @@ class SocketChanges(msgspec.Struct, frozen=True):
     order of the node."""
 
     listens: tuple[tuple[str, str], ...] | None = None
-    """(``tcp`` or ``udp``, local address) of all listening sockets; ``None`` where they are as before."""
+    """(``tcp`` or ``udp``, local address) of all listening sockets; ``None`` if unchanged."""
     new: tuple[tuple[str, str, str, int], ...] = ()
     """(protocol, local address, remote address, state as a number: 1 established, 6 time-wait) of connections that were
     not there in the last report, or have closed since."""
     gone: tuple[tuple[str, str, str], ...] = ()
-    """(protocol, local address, remote address) of connections that have gone."""
+    """(protocol, local address, remote address) of connections that have disappeared."""
     opened: int = 0
     """TCP connections ever opened from here, by the kernel's own count."""
     accepted: int = 0
     """TCP connections ever accepted."""
     failed: int = 0
-    """Attempts that failed: refused, or without an answer."""
+    """Attempts that were refused or timed out."""
 
 
 class TrafficReport(msgspec.Struct, frozen=True):
@@ -101,7 +102,7 @@ class TrafficReport(msgspec.Struct, frozen=True):
     cost: float
     changed: dict[str, SocketChanges] = {}
     gone: tuple[str, ...] = ()
-    """Containers that have ended."""
+    """Containers that have stopped."""
     more: bool = False
     """Whether the rest of this round follows."""
 
@@ -114,12 +115,12 @@ class ProcessInfo(msgspec.Struct, array_like=True, frozen=True, gc=False):
     cpu: float
     """Seconds of CPU time so far."""
     memory: int
-    """Bytes of it in memory."""
+    """Resident memory in bytes."""
     command: str
 
 
 class ProcessReport(msgspec.Struct, frozen=True):
-    """Processes of the container that was asked for."""
+    """Processes of the requested container."""
 
     of: str
     at: float
@@ -127,7 +128,7 @@ class ProcessReport(msgspec.Struct, frozen=True):
 
 
 class Hello(msgspec.Struct, frozen=True):
-    """First line: what reads there."""
+    """First line, which describes the watcher."""
 
     by: str
     """``python`` or ``awk``."""
@@ -136,11 +137,11 @@ class Hello(msgspec.Struct, frozen=True):
     order: str = "little"
     """Byte order of addresses."""
     hidden: bool = False
-    """Whether ``/proc`` hides the processes of others, and network figures with them."""
+    """Whether ``/proc`` hides other users' processes, and with them their network metrics."""
 
 
 class WatcherMessage(msgspec.Struct, frozen=True):
-    """One line: one of these is set."""
+    """One output line; exactly one field is set."""
 
     hello: Hello | None = None
     load: LoadReport | None = None
@@ -149,22 +150,21 @@ class WatcherMessage(msgspec.Struct, frozen=True):
 
 
 class WatchRequest(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What the program is told, a JSON object per line. It ends when it has been told nothing for ``SILENCE`` seconds,
-    or its input ends."""
+    """One input line. The watcher exits after ``SILENCE`` seconds without one, or at end of input."""
 
     load: float = 0.0
-    """Seconds between two rounds at least; 0 reads no figures."""
+    """Minimum seconds between rounds; 0 disables metrics."""
     traffic: float = 0.0
-    """Seconds between two looks at the sockets at least; 0 reads none."""
+    """Minimum seconds between socket reads; 0 disables them."""
     processes: str = ""
-    """Container whose processes are wanted with each round of figures."""
+    """Container whose processes are reported with each round of metrics."""
     folder: str = ""
-    """Folder with docker's files, whose file system is measured."""
+    """Docker's data directory, whose file system is measured."""
     images: str = ""
-    """Folder with containerd's images, where that is another one; its file system is measured too."""
+    """containerd's image directory, if different; its file system is measured too."""
 
 
-#: Seconds without a line after which the program ends by itself: its connection is dead.
+#: Seconds without input before the watcher exits: its connection is dead.
 SILENCE = 60.0
 
 read_report = msgspec.json.Decoder(WatcherMessage).decode

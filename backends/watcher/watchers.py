@@ -1,4 +1,4 @@
-"""One watcher per node, from the moment on that something it reads is on screen."""
+"""Runs one watcher per node, starting when something that it reads is first on screen."""
 
 from __future__ import annotations
 
@@ -42,32 +42,34 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
-#: Seconds between two rounds of figures, and between two looks at the sockets, at least.
+#: Minimum seconds between rounds of metrics, and between socket reads.
 LOAD, TRAFFIC = 2.0, 5.0
-#: Seconds between two rounds while no figures are on screen: alarms need them, too.
+#: Seconds between rounds while no metrics are on screen: alarms still need them.
 SLOW = 30.0
-#: Seconds before a node is tried again, doubled each time as long as it sends nothing, and at most.
+#: Initial and maximum seconds before a node is retried; the delay doubles while it sends nothing.
 _RETRY_DELAY, _MAX_RETRY_DELAY = 2.0, 30.0
-#: Seconds for which docker is asked instead, before the program is tried again.
+#: Seconds of falling back to Docker's stats API before the watcher is retried.
 _FALLBACK_PERIOD = 60.0
-#: Seconds of silence after which a program counts as stuck, beside three times its pace.
+#: Seconds without output, on top of three intervals, before a watcher counts as stuck.
 _TIMEOUT = 10.0
-#: Seconds in which figures of several nodes are gathered, and those of a node that had none.
+#: Seconds over which metrics of several nodes are batched, and the same for a node's first metrics.
 _BATCH_DELAY, _FIRST_DELAY = 0.7, 0.1
-#: Seconds without a key before figures are worked out, and for which they wait at most: a key is drawn first.
+#: Seconds after a key press before metrics are computed, and their maximum delay: key presses are drawn first.
 _KEY_DELAY, _MAX_DELAY = 0.15, 3.0
 #: Nodes whose watcher is started at the same time.
 _MAX_CONCURRENT = 16
-#: Seconds for each node of the swarm that a new watcher waits: the lists of all nodes come before their figures.
+#: Startup delay of a new watcher in seconds per swarm node, so that all nodes are listed before metrics load.
 _WAIT_PER_NODE = 0.01
 #: Longest line that a node may send.
 _MAX_LINE = 32 << 20
 
 
 class Watchers:
-    """Starts the watchers of a cluster's nodes, which end with it, and puts their figures into its store. ``start``
-    runs the program on a node; it raises ``Unreachable`` where that cannot be done, and docker is asked instead.
-    ``name_of`` names an address outside of the swarm; it may take seconds, and is called on a thread."""
+    """Runs the watchers of a cluster's nodes, and puts their metrics into its store.
+
+    ``start`` runs the watcher on a node; if it raises ``Unreachable``, Docker's stats API is used instead. ``name_of``
+    names an external address; it may block for seconds, and is called on a thread.
+    """
 
     def __init__(
         self,
@@ -82,7 +84,7 @@ class Watchers:
         self._request = WatchRequest()
         self._on_screen = Interest()
         self._request_changed = asyncio.Event()
-        """Set, and replaced by a new one, when ``_wanted`` changes."""
+        """Set, and replaced by a new event, when ``_request`` changes."""
         self._links_changed = asyncio.Event()
         """The same when connections change."""
         self._processes: tuple[ProcessReport, ProcessReport] | None = None
@@ -90,14 +92,16 @@ class Watchers:
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._gate = asyncio.Semaphore(_MAX_CONCURRENT)
         self._new: deque[tuple[str, Callable[[], NodeLoad | None]]] = deque()
-        """Figures of nodes since the last frame, in order. They are worked out with the next one: each report by itself
-        would come between a key and what it draws."""
+        """Metrics received since the last frame, in order.
+
+        They are computed with the next frame: handling each report on arrival would delay drawing after a key press.
+        """
         self._traffic_dirty = False
-        """True if connections came or went since the last frame."""
+        """True if connections opened or closed since the last frame."""
         self._publish_timer: asyncio.TimerHandle | None = None
         self._sync_timer: asyncio.TimerHandle | None = None
         self._idle_at = self._publish_deadline = 0.0
-        """When it will be quiet if no other key comes, and until when new figures wait for that."""
+        """When input will count as idle if no other key is pressed, and how long new metrics wait for that."""
         self._unsubscribe = store.subscribe(self._changed)
 
     def watch(self, interest: Interest) -> None:
@@ -118,11 +122,11 @@ class Watchers:
             self._sync_nodes()
 
     def on_key(self) -> None:
-        """Puts off working out figures for a moment."""
+        """Briefly postpones computing metrics."""
         self._idle_at = self._loop.time() + _KEY_DELAY
 
     def processes_of(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
-        """Processes of a container with the CPU that each took between the last two reports, the busiest first."""
+        """Returns a container's processes with their CPU use between the last two reports, busiest first."""
         if self._processes is None or any(one.of != container_id[:ID_LENGTH] for one in self._processes):
             return ()
         old, new = self._processes
@@ -132,7 +136,7 @@ class Watchers:
         return sorted(usage, key=lambda one: (-one[1], one[0].pid))
 
     async def aclose(self) -> None:
-        """Ends all watchers."""
+        """Stops all watchers."""
         self._unsubscribe()
         for timer in filter(None, (self._publish_timer, self._sync_timer)):
             timer.cancel()
@@ -141,7 +145,7 @@ class Watchers:
         if self._tasks:
             await asyncio.wait(self._tasks.values(), timeout=1.0)
 
-    # -- nodes come and go ------------------------------------------------------------------------------
+    # -- nodes joining and leaving ----------------------------------------------------------------------
 
     def _changed(self, changes: Changes) -> None:
         if changes.links:
@@ -171,7 +175,7 @@ class Watchers:
             self._tasks[node_id] = task
 
     async def _follow(self, node_id: str) -> None:
-        """Reads a node until it is cancelled; tries again after a loss, at once where its connection is back."""
+        """Reads a node until cancelled. Retries after a failure, immediately once its connection is back."""
         pause = _RETRY_DELAY
         while True:
             try:
@@ -179,7 +183,7 @@ class Watchers:
                 problem = "the program that reads it was ended there; it is started again"
             except BackendError as error:
                 problem = str(error).rstrip(".")
-            except Exception as error:  # whatever a node sends must not end the others
+            except Exception as error:  # bad data from one node must not stop the others
                 _log.exception("the watcher of %s failed", node_id[:12])
                 problem = f"its answer is not understood: {error}"
             last_load = self._store.snapshot.load.get(node_id)
@@ -194,7 +198,9 @@ class Watchers:
                         await self._links_changed.wait()
 
     def _shown(self) -> set[str] | None:
-        """Containers whose figures are on screen, also within those of a service; ``None`` where all are wanted."""
+        """Returns the containers whose metrics are on screen, including those of services; ``None`` if all are
+        needed.
+        """
         interest, index = self._on_screen, relations(self._store.snapshot)
         ids = [one.id for service in interest.services for one in index.containers_of(service)]
         return None if interest.all_load else {id[:ID_LENGTH] for id in (*ids, interest.processes)} | interest.visible
@@ -204,7 +210,7 @@ class Watchers:
         return link.state if link is not None else None
 
     async def _read(self, node_id: str) -> None:
-        """Reads a node until its program ends. Where it runs none, docker is asked until it does."""
+        """Reads a node until its watcher exits; uses Docker's stats API while the watcher cannot run."""
         if await self._by_program(node_id):
             return
         meter, retry_at = Meter("docker"), time.monotonic() + _FALLBACK_PERIOD
@@ -229,7 +235,7 @@ class Watchers:
             return False
 
     async def _listen(self, node_id: str, session: ExecSession) -> str:
-        """Takes reports until the program ends; returns what it was written in, empty where nothing there runs it."""
+        """Handles reports until the watcher exits; returns its language, or empty if none is available there."""
         await session.write(source())
         sender = asyncio.create_task(self._send_requests(node_id, session))
         meter, by = Meter(""), ""
@@ -250,13 +256,13 @@ class Watchers:
                 if report.traffic is not None:
                     self.traffic.add_report(node_id, report.traffic, time.time())
                     self._on_traffic_changed()
-                del report  # else it stays until the next one
+                del report  # otherwise it stays in memory until the next one
         finally:
             sender.cancel()
         return by
 
     async def _send_requests(self, node_id: str, session: ExecSession) -> None:
-        """Says what is wanted, at each change and often enough to be known as alive."""
+        """Sends the current request on each change, and often enough to act as a keepalive."""
         images, looked_up = "", False
         with contextlib.suppress(BackendError):
             while True:
@@ -289,11 +295,11 @@ class Watchers:
         )
 
     def _info(self, node_id: str) -> EngineInfo | None:
-        """What the engine of a node has told of itself; where it refuses us, the engine that we were started on."""
+        """Returns the info of a node's engine, or of the connected engine if that one denies access."""
         snapshot = self._store.snapshot
         return snapshot.engines.get(node_id) or snapshot.engine
 
-    # -- what they read ---------------------------------------------------------------------------------
+    # -- reports ----------------------------------------------------------------------------------------
 
     def _measured(self, node_id: str, meter: Meter, report: LoadReport) -> None:
         at = time.time()
@@ -313,7 +319,7 @@ class Watchers:
         self._schedule_publish(_BATCH_DELAY if last_load is not None and last_load.at else _FIRST_DELAY)
 
     def _on_name_resolved(self) -> None:
-        """Shows the name of an outside address. Called on another thread, maybe after the end."""
+        """Called on the resolver thread when an external address has a name, possibly after shutdown."""
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._on_traffic_changed)
 
@@ -338,7 +344,7 @@ class Watchers:
         self._publish_timer = None
         moved, self._traffic_dirty = self._traffic_dirty, False
         new = {}
-        while self._new:  # each report is dropped as soon as it is worked out
+        while self._new:  # each report is freed as soon as it is computed
             node_id, load = self._new.popleft()
             try:
                 node_load = load()
@@ -357,9 +363,11 @@ class Watchers:
 
 
 async def _reports(session: ExecSession, pace: Callable[[], float]) -> AsyncIterator[WatcherMessage]:
-    """Lines of the program, decoded; what a login shell says before is not from it. ``pace`` are the seconds between
-    two lines that were asked for. Raises ``TimedOut`` when it is silent for long, and ``Unreachable`` where it never
-    began."""
+    """Decodes the watcher's output lines, skipping anything that the login shell prints first.
+
+    ``pace`` returns the requested seconds between lines. Raises ``TimedOut`` after a long silence, and ``Unreachable``
+    if the watcher never started.
+    """
     rest, shell_output, every, started = b"", b"", 0.0, False
     while True:
         try:
@@ -380,8 +388,8 @@ async def _reports(session: ExecSession, pace: Callable[[], float]) -> AsyncIter
                 del report
             elif line.strip():
                 shell_output = line
-        # Nothing of it stays while the next is waited for: of 10,000 containers it is 5 MB.
+        # Free the data while waiting for the next line: it is 5 MB for 10,000 containers.
         data, line, lines = b"", b"", []
     if shell_output:
-        # A login shell that lets nobody in says why.
+        # A login shell that denies access prints the reason.
         raise (Disconnected if started else Unreachable)(shell_output.decode("utf-8", "replace").strip()[:200])

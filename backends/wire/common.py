@@ -6,7 +6,7 @@ from backends.wire.lenient import StrMap, Wire
 
 
 class Version(Wire):
-    """``Version`` of a swarm object, which an update must name."""
+    """``Version`` of a swarm object, which an update must specify."""
 
     Index: int = 0
 
@@ -23,8 +23,10 @@ def seconds(nanoseconds: int | None) -> float:
 
 
 class StringPool:
-    """Pool that makes equal strings one object. Ten thousand rows repeat a few hundred images, nodes and label keys;
-    sharing them keeps the process small. A pool lives as long as one decoded answer."""
+    """Interns equal strings for the lifetime of one decoded response.
+
+    Ten thousand rows repeat a few hundred images, nodes and label keys; sharing them saves memory.
+    """
 
     __slots__ = ("_known",)
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from backends.model import Attachment, Container, ContainerMount, PortBinding
 from backends.wire.lenient import ListDecoder, StrList, StrMap, Wire
 
-#: Label of the containers that dnet-tui itself starts for a moment; lists leave them out.
+#: Label of the short-lived helper containers that dnet-tui starts; lists hide them.
 HELPER = "dnet-tui.helper"
 _UNITS = {
     "second": 1.0,
@@ -23,8 +23,8 @@ _UNITS = {
     "month": 30 * 86400.0,
     "year": 365 * 86400.0,
 }
-# Ages as github.com/docker/go-units HumanDuration words them: "Less than a second", "About a minute", "About an hour",
-# "3 weeks".
+# Ages as formatted by HumanDuration in github.com/docker/go-units: "Less than a second", "About a minute", "About an
+# hour", "3 weeks".
 _AGE = re.compile(
     r"(?P<less>Less than a second)|(?:About an? |(?P<n>\d+) )(?P<unit>second|minute|hour|day|week|month|year)s?"
 )
@@ -36,7 +36,7 @@ class Status(NamedTuple):
     """Contents of a ``Status`` text."""
 
     age: float | None = None
-    """Seconds since it entered its state, as coarse as the words are."""
+    """Seconds since it entered its state, as precise as the text allows."""
     health: str = ""
     exit_code: int | None = None
 
@@ -166,9 +166,9 @@ def _created_only(container: _Container) -> float | None:
 
 
 def containers(data: bytes, node_id: str, now: float) -> list[Container]:
-    """Decodes the containers of one node without helpers, as of ``now`` (seconds; ages in ``Status`` count from it).
+    """Decodes a node's containers, excluding helpers. Ages in ``Status`` count back from ``now`` (seconds).
 
-    Raises ``BadAnswer`` where ``data`` is no listing.
+    Raises ``BadAnswer`` if ``data`` is not a list.
     """
     share = cache(str)  # equal texts become one object; msgspec does that for the keys of labels
     status, state = cache(parse), cache(str.lower)
@@ -180,7 +180,7 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
         health = parsed.health
         if c.Health is not None:  # since API 1.52
             health = c.Health.Status if c.Health.Status in _HEALTHS else ""
-        # At most 15 keywords: Python passes more by way of a dict, which takes a fifth of the whole time.
+        # At most 15 keywords: Python passes more through a dict, which costs a fifth of the total time.
         container = Container(
             id=c.Id,
             name=container_name(c.Names),

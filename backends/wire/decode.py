@@ -1,6 +1,6 @@
-"""All decoders in one place; each takes the body of an Engine answer and returns ``backends.model`` values.
+"""All decoders in one place. Each takes an Engine API response body and returns ``backends.model`` values.
 
-They sort nothing, skip unknown keys, and raise only ``BadAnswer``.
+They do not sort, skip unknown keys, and raise only ``BadAnswer``.
 """
 
 from __future__ import annotations

@@ -127,7 +127,7 @@ def _process(c: _Inspect, config: _Config) -> tuple[tuple[str, ...], tuple[str, 
 
 
 def container_detail(json: Json) -> ContainerDetail:
-    """Decodes a container's inspect answer; raises ``BadAnswer`` if it is no object."""
+    """Decodes a container's inspect response; raises ``BadAnswer`` if it is not an object."""
     c = convert(json, _Inspect)
     state = c.State or _State()
     config = c.Config or _Config()

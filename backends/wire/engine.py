@@ -136,9 +136,9 @@ def _membership(s: _InfoSwarm) -> SwarmMembership:
 
 
 def engine_info(info: bytes, version: bytes) -> EngineInfo:
-    """Decodes the answers of ``/info`` and ``/version``; raises ``BadAnswer``.
+    """Decodes the responses of ``/info`` and ``/version``; raises ``BadAnswer``.
 
-    ``version`` may be empty where it was not requested.
+    ``version`` is empty if it was not requested.
     """
     i = _INFO.decode(info)
     v = _VERSION.decode(version) if version else _Version()

@@ -34,7 +34,7 @@ def _event(e: _Event, node_id: str) -> Event:
         time_nano=e.timeNano or e.time * 1_000_000_000,
         scope=intern(e.scope),
         type=intern(e.Type),
-        # That of an exec has its command line, of health checks too.
+        # An exec's action contains its command line, also for health checks.
         action=redacted_text(e.Action) if e.Action.startswith("exec_") else e.Action,
         id=actor.ID,
         name=attributes.get("name", ""),
@@ -44,5 +44,5 @@ def _event(e: _Event, node_id: str) -> Event:
 
 
 def events(data: bytes, node_id: str) -> list[Event]:
-    """Decodes the whole lines told by the engine of ``node_id``; raises ``BadAnswer`` for a malformed line."""
+    """Decodes complete event lines from the engine of ``node_id``; raises ``BadAnswer`` for a malformed line."""
     return [_event(e, node_id) for e in _EVENT.decode_lines(data) if e.Type]

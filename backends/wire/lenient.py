@@ -1,8 +1,7 @@
-"""Typed decoding that tolerates engines' mistakes: fast for correct answers, thorough for others.
+"""Typed decoding that tolerates malformed responses: a fast path for valid ones, and a repair pass for the rest.
 
-Wire structs name their fields as the Engine API does. Go writes nil slices and maps as ``null``, hence the ``| None``
-on every list and map. One odd value costs that value, not the object; one odd object costs that object, not the
-listing.
+Wire structs use the Engine API's field names. Go writes nil slices and maps as ``null``, hence the ``| None`` on every
+list and map. An invalid value is dropped without losing its object, and an invalid object without losing its list.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ StrList = list[str] | None
 
 
 class _Unrepairable(Exception):
-    """Error of a value that cannot be made to fit; the caller drops it."""
+    """A value cannot be converted; the caller drops it."""
 
 
 def _malformed(error: Exception) -> BadResponse:
@@ -37,16 +36,18 @@ def _malformed(error: Exception) -> BadResponse:
 
 
 def _loads(data: bytes) -> object:
-    """Decodes any JSON; replaces bytes that are no UTF-8 instead of failing."""
+    """Decodes any JSON, replacing invalid UTF-8 instead of failing."""
     try:
-        # Bytes that are no UTF-8 raise UnicodeDecodeError or, from msgspec 0.23 on, DecodeError: replaced beforehand.
+        # Replace invalid UTF-8 first: it raises UnicodeDecodeError or, since msgspec 0.23, DecodeError.
         return msgspec.json.decode(data.decode("utf-8", "replace"))
     except (msgspec.DecodeError, RecursionError, UnicodeError) as error:
         raise _malformed(error) from error
 
 
 def _repair(value: object, expected: Any) -> object:
-    """Returns ``value`` without the parts that do not fit ``wanted``; raises ``_Hopeless`` where nothing is left."""
+    """Returns ``value`` without the parts that do not match ``expected``; raises ``_Unrepairable`` if nothing is
+    left.
+    """
     try:
         msgspec.convert(value, expected, strict=False)
         return value
@@ -88,7 +89,7 @@ def _repair_fields(value: dict[str, object], expected: type[msgspec.Struct]) -> 
 
 
 def convert(value: object, expected: type[_W]) -> _W:
-    """Converts a decoded JSON value to ``wanted``, leaving odd parts out; raises ``BadAnswer`` if it is no object."""
+    """Converts decoded JSON to ``expected``, dropping invalid parts; raises ``BadAnswer`` if it is not an object."""
     try:
         return msgspec.convert(_repair(value, expected), expected, strict=False)
     except (_Unrepairable, msgspec.ValidationError) as error:
@@ -96,7 +97,7 @@ def convert(value: object, expected: type[_W]) -> _W:
 
 
 class ObjectDecoder(Generic[_W]):
-    """Decoder of a single object of ``wanted``."""
+    """Decodes a single object."""
 
     def __init__(self, expected: type[_W]) -> None:
         self._type = expected
@@ -106,7 +107,7 @@ class ObjectDecoder(Generic[_W]):
         return msgspec.json.Decoder(self._type)
 
     def decode(self, data: bytes | msgspec.Raw) -> _W:
-        """Decodes the object, leaving odd parts out; raises ``BadAnswer`` for anything else."""
+        """Decodes the object, dropping invalid parts; raises ``BadAnswer`` if it is not an object."""
         try:
             return self._decoder.decode(data)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -121,14 +122,16 @@ class ObjectDecoder(Generic[_W]):
 
 
 class ListDecoder(Generic[_W]):
-    """Decoder of a listing: a JSON array (or ``null``) of ``wanted``."""
+    """Decodes a JSON array (or ``null``) of objects."""
 
     def __init__(self, expected: type[_W]) -> None:
         self._item_decoder = ObjectDecoder(expected)
 
     def decode(self, data: bytes) -> Iterator[_W]:
-        """Yields all intelligible objects, each decoded when it is needed: so a long listing exists only once in
-        memory, in the caller's form. Raises ``BadAnswer`` for anything but a JSON array."""
+        """Yields the valid objects, decoding each lazily so that a long list is in memory only once.
+
+        Raises ``BadAnswer`` for anything but a JSON array.
+        """
         try:
             parts = _ARRAY.decode(data)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):

@@ -108,7 +108,7 @@ def _network(n: _Network, node_id: str, *, inspected: bool) -> Network:
 def networks(data: bytes, node_id: str) -> list[Network]:
     """Decodes the networks that the engine of ``node_id`` lists, without endpoints.
 
-    Raises ``BadAnswer`` where ``data`` is no listing.
+    Raises ``BadAnswer`` if ``data`` is not a list.
     """
     return [_network(n, node_id, inspected=False) for n in _NETWORKS.decode(data) if n.Id]
 

@@ -61,7 +61,7 @@ _NODES = ListDecoder(_Node)
 
 
 def _address(n: _Node) -> str:
-    """Returns the node's address; a manager that sees itself as 0.0.0.0 has its raft address."""
+    """Returns the node's address, or its Raft address for a manager that reports 0.0.0.0."""
     seen = n.Status.Addr if n.Status else ""
     if seen in ("", "0.0.0.0", "127.0.0.1") and n.ManagerStatus and n.ManagerStatus.Addr:
         raft = n.ManagerStatus.Addr.rpartition(":")[0].strip("[]")
@@ -102,5 +102,5 @@ def _node(n: _Node) -> Node:
 
 
 def nodes(data: bytes) -> list[Node]:
-    """Decodes all nodes; raises ``BadAnswer`` where ``data`` is no listing."""
+    """Decodes all nodes; raises ``BadAnswer`` if ``data`` is not a list."""
     return [_node(n) for n in _NODES.decode(data) if n.ID]

@@ -213,5 +213,5 @@ def _service(s: ServiceWire) -> Service:
 
 
 def services(data: bytes) -> list[Service]:
-    """Decodes all services with their counts; raises ``BadAnswer`` where ``data`` is no listing."""
+    """Decodes all services with their counts; raises ``BadAnswer`` if ``data`` is not a list."""
     return [_service(s) for s in _SERVICES.decode(data) if s.ID]

@@ -83,14 +83,14 @@ class PluginSpecWire(Wire):
 
 
 class DiscreteWire(Wire):
-    """``DiscreteResourceSpec``: so many of a kind."""
+    """``DiscreteResourceSpec``: a count of one resource kind."""
 
     Kind: str = ""
     Value: int = 0
 
 
 class NamedWire(Wire):
-    """``NamedResourceSpec``: one of a kind, by its name."""
+    """``NamedResourceSpec``: a single named resource."""
 
     Kind: str = ""
 

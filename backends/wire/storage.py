@@ -134,7 +134,7 @@ def configs(data: bytes) -> list[Config]:
 
 
 def config_content(json: Json) -> bytes:
-    """Decodes the content of an inspected config; empty for a secret, which the engine never tells."""
+    """Decodes the content of an inspected config; empty for a secret, whose data the engine never returns."""
     spec = json.get("Spec") if isinstance(json, dict) else None
     return base64.b64decode(str(spec.get("Data") or "")) if isinstance(spec, dict) else b""
 

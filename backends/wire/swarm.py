@@ -52,7 +52,7 @@ _SWARM = ObjectDecoder(_Swarm)
 
 
 def _expires(pem: str) -> float | None:
-    """Returns the end of the root certificate; ``None`` where it cannot be read."""
+    """Returns the root certificate's expiry time; ``None`` if it cannot be parsed."""
     if not pem:
         return None
     import ssl

@@ -71,9 +71,9 @@ _NONE = Resources()
 
 
 def tasks(data: bytes) -> list[Task]:
-    """Decodes all tasks, past ones included; raises ``BadAnswer`` where ``data`` is no listing.
+    """Decodes all tasks, past ones included; raises ``BadAnswer`` if ``data`` is not a list.
 
-    A container attached by hand to an overlay has a task without a service, listed only with the filter
+    A standalone container attached to an overlay has a task without a service, listed only with the filter
     ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
     """
     pool = StringPool()

@@ -1,4 +1,4 @@
-"""Alarms: to what one is about, the list of all, and silence."""
+"""Alarm actions: go to an alarm's object, list alarms, mute and test them."""
 
 from __future__ import annotations
 

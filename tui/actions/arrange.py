@@ -44,7 +44,7 @@ ARRANGE: tuple[ActionSpec, ...] = (
 
 
 def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
-    """``shift+letter`` for each column that names a letter, ``F1`` for the next column, and ``:sort``."""
+    """Returns the sort actions: ``shift+letter`` per column with a sort key, ``F1`` and ``:sort``."""
     actions = [
         _sort_action(table, column)
         for table in tables.values()
@@ -92,7 +92,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
 
 
 def sort_columns(table: TableSpec[Any]) -> tuple[str, ...]:
-    """Ids of the columns that a table can be sorted by, in their order."""
+    """Returns the IDs of the sortable columns, in table order."""
     return tuple(column.id for column in _sortable(table))
 
 
@@ -133,13 +133,13 @@ def _next_column(tables: Tables) -> Callable[[ActionContext], None]:
 def _next_load(tables: Tables) -> Callable[[ActionContext], None]:
     def run(context: ActionContext) -> None:
         _sort_after(context, _load_columns(tables[context.location.view]))
-        context.ui.call("cursor-first")  # somebody looks for the busiest, wherever the cursor was
+        context.ui.call("cursor-first")  # jump to the busiest row, wherever the cursor was
 
     return run
 
 
 def _sort_after(context: ActionContext, columns: list[Column[Any]]) -> None:
-    """Sorts by the column after the present one, after the last one in the list's own order."""
+    """Sorts by the next column, or in the default order after the last one."""
     ids = [*(column.id for column in columns), ""]
     at = ids.index(context.location.sort) + 1 if context.location.sort in ids[:-1] else 0
     context.ui.go(replace(context.location, sort=ids[at], reverse=False), replace=True)

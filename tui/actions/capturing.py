@@ -1,4 +1,4 @@
-"""Packets of containers: ``V`` on rows, ``:capture`` with names, and what can be done with the list."""
+"""Packet capture actions: ``V`` on rows, ``:capture`` with names, and the keys of the packet list."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
 from tui.locations import Location
 
-#: Kinds with packets, in the order in which a name is looked for.
+#: Kinds that can be captured, in name lookup order.
 CAPTURE_KINDS = (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK)
 
 
@@ -20,7 +20,7 @@ def _open(context: ActionContext) -> None:
 
 
 def _parse_arguments(context: ActionContext) -> tuple[tuple[Key, ...], str]:
-    """Reads names and options; without names the rows are meant. Raises ``ValueError`` with a sentence."""
+    """Parses names and options; without names, uses the selected rows. Raises ``ValueError`` on bad input."""
     from backends.capture.options import CaptureOptions
 
     names, options = CaptureOptions.parse(context.arguments)

@@ -1,7 +1,7 @@
-"""Changes by key and by verb: scale, image, restart, roll back, remove, a node's part, docker commands, the journal.
+"""Actions that change the swarm: scale, image, restart, roll back, remove, node availability, docker commands.
 
-What a change does and what it sends is ``backends.change``: here is only how it is asked for. That is read when the
-first change is asked for: most sessions only look.
+This module only builds the commands; ``backends.change`` plans and sends them. It is imported lazily, because most
+sessions change nothing.
 """
 
 from __future__ import annotations
@@ -27,17 +27,17 @@ if TYPE_CHECKING:
     from backends.change.request import Request
 
 _SERVICE = frozenset({Kind.SERVICE})
-#: Kinds that ``:rm`` looks a name up in, in this order.
+#: Kinds that ``:rm`` searches for a name, in order.
 _REMOVABLE = (
     *(Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER, Kind.STACK),
     *(Kind.CONFIG, Kind.SECRET, Kind.VOLUME, Kind.IMAGE),
 )
-#: Kinds that each node has for itself: their names mean something there only.
+#: Node-local kinds: their names are only unique on one node.
 _NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 
 
 def request_of(line: str, api_version: str = "") -> Request | tuple[FlagError, ...]:
-    """The change that a docker command means."""
+    """Parses a docker command into a change request, or returns its errors."""
     from backends.change.cli.environment import CommandEnvironment
     from backends.change.line import parse_line
 
@@ -45,30 +45,30 @@ def request_of(line: str, api_version: str = "") -> Request | tuple[FlagError, .
 
 
 def is_change(line: str) -> bool:
-    """Tells whether a line is a docker command that changes something, even a wrong one."""
+    """Returns whether a line is a mutating docker command, even an invalid one."""
     from backends.change.line import is_change
 
     return is_change(line)
 
 
 class LinePreview(Struct, frozen=True):
-    """Preview of a docker command from the snapshot, before the engine is asked."""
+    """Preview of a docker command, computed from the snapshot without querying the engine."""
 
     text: str
     """One sentence."""
     invalid: bool = False
     start: int = -1
-    """Start of the mistake in the line."""
+    """Offset of the error in the line."""
     end: int = -1
 
 
-#: Kinds that must have been listed before what a line does can be told, by its noun.
+#: By command noun, the kind that must be listed before a preview is possible.
 _REQUIRED_KIND: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
 _NEEDS_ENGINE = "The engine is asked first what it does."
 
 
 def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
-    """The plan of a line in one sentence, or what is wrong with it and where."""
+    """Returns a one-sentence plan for a line, or its first error and the position of that error."""
     from backends.change.cli.environment import CommandEnvironment
     from backends.change.cli.flag_error import BadCommand
     from backends.change.cli.positions import position_of
@@ -102,7 +102,7 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
 
 
 def _can_predict(request: Prune, snapshot: Snapshot) -> bool:
-    """Whether the snapshot has all that keeps an object from a prune."""
+    """Returns whether the snapshot lists everything that can protect an object from a prune."""
     from backends.change.image.prune import needs_engine
     from backends.change.image.requests import ImagePrune
 
@@ -113,14 +113,14 @@ def _can_predict(request: Prune, snapshot: Snapshot) -> bool:
 
 
 def format_error(error: FlagError | Diagnostic) -> str:
-    """An error in one sentence, with what would be right."""
+    """Formats an error as one sentence, including the suggested correction."""
     from backends.change.diagnostic import format_diagnostic
 
     return format_diagnostic(error)
 
 
 def _scale(context: ActionContext) -> ChangeLines:
-    """``:scale web=3``, or ``:scale 3`` for the rows."""
+    """Builds the command for ``:scale web=3``, or for ``:scale 3`` on the selected rows."""
     args = context.arguments
     if not args:
         raise ValueError(":scale takes SERVICE=REPLICAS, such as web=5.")
@@ -141,12 +141,12 @@ def _restart(context: ActionContext) -> ChangeLines:
 
 
 def rollback(context: ActionContext) -> ChangeLines:
-    """The line that puts each service back to its previous spec."""
+    """Builds a rollback command for each service."""
     return _service_lines(context, "rollback", context.arguments, "rollback")
 
 
 def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
-    """A ``docker service`` line for the service that was named, else for each row."""
+    """Builds a ``docker service`` command for the named service, or else for each selected row."""
     if len(names) > 1:
         raise ValueError(f":{verb} takes one name.")
     rows = () if names else _services(context, verb)
@@ -155,14 +155,14 @@ def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *com
 
 
 def _services(context: ActionContext, verb: str) -> tuple[Key, ...]:
-    """The rows that a verb without a name is for."""
+    """Returns the selected services, for a verb given without a name."""
     if not context.targets or any(key.kind is not Kind.SERVICE for key in context.targets):
         raise ValueError(f":{verb} needs the name of a service.")
     return context.targets
 
 
 def removal(context: ActionContext) -> ChangeLines:
-    """``:rm NAME …``, or the line that removes the rows."""
+    """Builds the commands for ``:rm NAME …``, or for removing the selected rows."""
     snapshot, args = context.snapshot, context.arguments
     keys = [_resolve_name(snapshot, word) for word in args] or [*context.targets]
     if not keys or any(key.kind not in _REMOVABLE for key in keys):
@@ -173,7 +173,7 @@ def removal(context: ActionContext) -> ChangeLines:
 
 
 def _resolve_name(snapshot: Snapshot, name: str) -> Key:
-    """The one object that a name means, of any kind."""
+    """Resolves a name to exactly one removable object of any kind."""
     matches = [key for kind in _REMOVABLE if isinstance(key := find(snapshot, name, (kind,)), Key)]
     if len(matches) > 1:
         lines = listing([line for key in matches for line in removal_lines([key], snapshot)])
@@ -184,8 +184,10 @@ def _resolve_name(snapshot: Snapshot, name: str) -> Key:
 
 
 def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
-    """The docker commands that remove objects of one kind: one for each node where every node has its own. A running
-    container is killed first."""
+    """Builds the docker commands that remove objects of one kind.
+
+    Node-local kinds get one command per node. A running container is killed first.
+    """
     kind = keys[0].kind
     running = any(isinstance(container := get(snapshot, key), Container) and container.state in RUNNING for key in keys)
     args = ("rm",) if kind is Kind.CONTAINER else (kind.value, "rm")
@@ -193,8 +195,10 @@ def removal_lines(keys: Sequence[Key], snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, ...]:
-    """One docker command for each node that has some of the objects: ``docker -H ssh://worker-1 stop web``. On our own
-    node it says so only where another one has an object of the same name."""
+    """Builds one docker command per node that has any of the objects: ``docker -H ssh://worker-1 stop web``.
+
+    For the local node, ``-H`` is added only if another node has an object of the same name.
+    """
     groups: dict[str, list[str]] = {}
     for key in keys:
         if key.kind not in _NODE_LOCAL:
@@ -212,8 +216,10 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 
 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
-    """All tags of an image, which is gone with the last one; of one that containers have, those that none was made
-    from."""
+    """Returns the tags to remove from an image.
+
+    That is all of them, which deletes the image. If containers use it, only the tags that none was created from.
+    """
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
     from backends.change.network.users import seen_from
@@ -221,7 +227,7 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     tags: Sequence[str] = getattr(get(snapshot, key), "tags", ())
     containers = relations(snapshot).users(key).containers
     in_use = {with_tag(short_image(container.image)) for container in containers}
-    # A container whose tag has moved on knows the ID alone: one name stays for it.
+    # A container whose tag now points to another image references only the ID: keep one tag for it.
     kept = in_use.intersection(tags) or set(tags[:1] if containers else ())
     removable = [tag for tag in tags if tag not in kept] or tags
     # The containerd store removes app:1@sha256:… together with app:1.
@@ -232,7 +238,7 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
 
 
 def name_in_line(snapshot: Snapshot, key: Key) -> str:
-    """The name where it is the only one of its kind, else the ID."""
+    """Returns the name if it is unique within its kind, else the ID."""
     name = name_of(snapshot, key)
     return name if find(snapshot, name, (key.kind,)) == key else key.id
 
@@ -249,7 +255,7 @@ def _run_typed(context: ActionContext) -> None:
     context.ui.change(*lines, targets=context.targets, typed=typed)
 
 
-#: Runs the docker commands that a line at ``:`` comes to. Its arguments are those lines, then the line as it was typed.
+#: Runs the docker commands that a ``:`` line expands to. Arguments: those commands, then the line as typed.
 LINE = ActionSpec(id="change.line", title="change", help="Runs a docker command.", changes=True, run=_run_typed)
 
 
@@ -274,7 +280,10 @@ def _service(
     footer: int,
     when: Callable[[ActionContext], Applies] = can_change_row,
 ) -> ActionSpec:
-    """A change of services: by key for the rows, where there is a ``prompt`` after that; by verb for a name too."""
+    """Builds a service action.
+
+    The key acts on the selected rows, after ``prompt`` if given; the verb also takes a name.
+    """
     return ActionSpec(
         id=f"service.{name}",
         title=title,

@@ -1,4 +1,4 @@
-"""Containers by key and verb, on any node; removal and duplication of whatever one docker command does that to."""
+"""Container actions on any node, and removal or duplication of objects that need only one docker command."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def _exists(context: ActionContext) -> Applies:
 
 
 def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
-    """The containers that were named, by the names of their tasks too, else those of the rows."""
+    """Returns the containers named in the arguments (task names work too), or else the selected rows."""
     named = []
     for word in context.arguments:
         key: Key | str = find(context.snapshot, word, (Kind.CONTAINER, Kind.TASK))
@@ -47,7 +47,7 @@ def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
 
 
 def _top_location(context: ActionContext) -> Location:
-    """Where ``:top`` goes. Raises ``ValueError`` where the name means no container."""
+    """Returns the location that ``:top`` opens. Raises ``ValueError`` if the name matches no container."""
     if not context.arguments:
         return Location("top")
     if len(context.arguments) > 1:
@@ -56,7 +56,7 @@ def _top_location(context: ActionContext) -> Location:
     key = find(snapshot, name, (Kind.CONTAINER, Kind.TASK))
     if isinstance(key, str):
         if snapshot.is_manager and Kind.TASK not in snapshot.listed:
-            return Location("top", filter=name)  # there it appears when its tasks are listed
+            return Location("top", filter=name)  # the row appears once the tasks are listed
         raise ValueError(key)
     if key.kind is Kind.TASK:
         targets = exec_targets(snapshot, key, can_connect=connects_on_demand(context.ui))
@@ -72,8 +72,10 @@ def _top_preview(context: ActionContext) -> str:
 
 
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
-    """Makes the lines of a docker command for containers. With ``other``, rows that are all in none of ``states`` get
-    that one instead: a stopped container is started."""
+    """Returns a function that builds the docker commands for containers.
+
+    ``other`` replaces ``verb`` if no container is in one of ``states``, so that "stop" starts a stopped container.
+    """
 
     def lines(context: ActionContext) -> ChangeLines:
         keys = _containers(context, verb)
@@ -87,7 +89,7 @@ def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset
 def _spec(
     verb: str, title: str, help: str, key: str = "", lines: LineBuilder | None = None, footer: int = 0
 ) -> ActionSpec:
-    """A change of containers: by key for the rows, by verb for names too."""
+    """Builds a container action. The key acts on the selected rows; the verb also takes names."""
     return ActionSpec(
         id=f"container.{verb}",
         title=title,
@@ -112,7 +114,7 @@ def _remove(context: ActionContext) -> ChangeLines:
 
 
 def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], None]:
-    """Opens the ``:`` line with a docker command for the row, to be completed there."""
+    """Returns a handler that prefills the ``:`` line with a docker command for the row."""
 
     def run(context: ActionContext) -> None:
         for line in lines_of(context.snapshot, context.targets, *args):
@@ -122,8 +124,9 @@ def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], 
 
 
 def _duplicate(context: ActionContext) -> None:
-    """Opens the ``:`` line with the command that makes another network or volume like the one under the cursor; its
-    name is typed over."""
+    """Prefills the ``:`` line with a command that duplicates the selected network or volume; the user replaces the
+    name.
+    """
     from backends.change.line import render
     from backends.change.network.reconstruct import recreate_request
     from backends.change.volume.verbs import recreate_volume_request

@@ -1,4 +1,4 @@
-"""``cp SOURCE TARGET`` as ``docker cp`` reads it, of which one is ``NAME:PATH`` in a container."""
+"""Parses ``cp SOURCE TARGET`` like ``docker cp``: one side is ``NAME:PATH`` in a container."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ class CopyLine(Struct, frozen=True):
     """Path in the container."""
     local: str
     into: bool
-    """Whether it goes into the container."""
+    """Whether the copy goes into the container."""
     follow_link: bool = False
     archive: bool = False
 
     @property
     def flags(self) -> tuple[str, ...]:
-        """Its options, as ``docker cp`` takes them."""
+        """The options in ``docker cp`` syntax."""
         return ("-L",) * self.follow_link + ("-a",) * self.archive
 
 
@@ -31,13 +31,13 @@ _LONG = {"--follow-link": "-L", "--archive": "-a", "--quiet": "-q"}
 
 
 def cp_arguments(line: str) -> str:
-    """Returns what stands behind ``cp`` in a docker command, which may name its node; empty for any other."""
+    """Returns the arguments of a ``docker [-H …] cp`` command, or an empty string for any other line."""
     match = re.match(r"docker (?:-H ssh://\S+ )?cp (.+)", line, re.DOTALL)
     return match[1] if match else ""
 
 
 def parse_copy(args: Sequence[str]) -> CopyLine:
-    """Reads two places, one of them in a container. Raises ``ValueError`` with a sentence."""
+    """Parses a source and a target, one of them in a container. Raises ``ValueError`` on bad input."""
     end = args.index("--") if "--" in args else len(args)
     if "-" in args:
         raise ValueError("cp copies no streams; dnet-tui exec -i NAME -- tar x reads one")
@@ -57,12 +57,12 @@ def parse_copy(args: Sequence[str]) -> CopyLine:
     name, path = source or target or ("", "")
     if not name:
         raise ValueError(f"{args[0] if source else args[1]} has no container before the colon")
-    # As in docker, a path without a slash in front begins at the root.
+    # As in docker, a relative path starts at the container's root.
     local, letters = args[1] if source else args[0], "".join(options)
     return CopyLine(name, f"/{path.lstrip('/')}", local, target is not None, "L" in letters, "a" in letters)
 
 
 def _split_container_path(arg: str) -> tuple[str, str] | None:
-    """Parts ``NAME:PATH``; a local path with a colon begins with ``/``, ``.`` or ``~``."""
+    """Splits ``NAME:PATH``. A local path that contains a colon must start with ``/``, ``.`` or ``~``."""
     name, colon, path = arg.partition(":")
     return (name, path) if colon and not arg.startswith(("/", ".", "~")) else None

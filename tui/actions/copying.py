@@ -1,4 +1,4 @@
-"""Texts that ``c`` copies of an object: its name, its ID, or the ``docker …`` line that shows it."""
+"""Text that ``c`` copies for an object: its name, its ID, or the ``docker …`` command that shows it."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ COPIES: tuple[str, ...] = ("name", "id", "command")
 
 
 def copy_text(key: Key, snapshot: Snapshot, what: str = "name") -> str:
-    """Text of one object: ``name`` as Docker's own commands take it,
-    ``id`` whole, or ``command``."""
+    """Returns an object's ``name`` as docker commands accept it, its full ``id``, or its ``command``."""
     if what == "id":
         return _id(key, snapshot)
     if what == "command":
@@ -21,7 +20,7 @@ def copy_text(key: Key, snapshot: Snapshot, what: str = "name") -> str:
 
 
 def show_command(key: Key, snapshot: Snapshot) -> str:
-    """The ``docker …`` line that shows the same object."""
+    """Returns the ``docker …`` command that shows the object."""
     if key.kind is Kind.STACK:
         return command_line("docker stack services", key.id)
     if key.kind is Kind.PROJECT:

@@ -1,4 +1,4 @@
-"""The user's own commands: programs of this machine, run for a row with its fields as arguments."""
+"""Custom commands: local programs that run for a row, with its fields as arguments."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import VIEWS
 
 _FIELD = re.compile(r"\{(\w+)\}")
-#: Fields of a row that an argument may name as ``{name}``.
+#: Row fields that an argument can reference as ``{name}``.
 FIELDS: Mapping[str, Callable[[Snapshot, Key, Any], str]] = {
     "name": lambda snapshot, key, _: name_of(snapshot, key),
     "id": lambda _, key, __: key.id.rpartition("/")[2],
@@ -28,15 +28,15 @@ FIELDS: Mapping[str, Callable[[Snapshot, Key, Any], str]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CustomCommand:
-    """A command as the configuration has it. Implements an action's ``run``."""
+    """A custom command from the configuration; callable as an action's ``run``."""
 
     name: str
     run: tuple[str, ...]
-    """The program and its arguments, each one word whatever a field has in it. No shell reads them."""
+    """The program and its arguments. No shell is involved, so a field never splits an argument."""
     title: str = ""
     key: str = ""
     where: tuple[str, ...] = ("containers",)
-    """Lists whose rows it is for."""
+    """Lists whose rows it applies to."""
     ask: bool = False
     changes: bool = True
     """Whether a read-only session refuses it."""
@@ -45,18 +45,18 @@ class CustomCommand:
         context.ui.prompt("own-command", *context.targets[:1], label=self.name)
 
     def argv(self, snapshot: Snapshot, key: Key) -> tuple[str, ...]:
-        """The program and its arguments for a row."""
+        """Returns the program and its arguments with the row's fields substituted."""
         row = get(snapshot, key)
         return tuple(_FIELD.sub(lambda match: FIELDS[match[1]](snapshot, key, row), word) for word in self.run)
 
 
 def unknown_field(word: str) -> str:
-    """The first field of an argument that no row has; empty where all are known."""
+    """Returns the first unknown field in an argument; empty if all are known."""
     return next((name for name in _FIELD.findall(word) if name not in FIELDS), "")
 
 
 def custom_actions(commands: Mapping[str, CustomCommand]) -> Iterator[ActionSpec]:
-    """Each command as an action, with a word at ``:`` too."""
+    """Yields an action with a ``:`` verb for each command."""
     for name, command in commands.items():
         yield ActionSpec(
             id=f"own.{name}",

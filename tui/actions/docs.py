@@ -1,4 +1,4 @@
-"""``docs/keys.md``, made from the actions; ``python -m tui.actions.docs`` writes it."""
+"""Generates ``docs/keys.md`` from the actions: ``python -m tui.actions.docs``."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _GROUPS: tuple[tuple[str, str], ...] = (
 
 
 def docs(tables: Tables) -> str:
-    """The whole page as Markdown."""
+    """Returns the page as Markdown."""
     actions = [
         action for action in actions_for(tables) if not action.id.startswith("sort.") or "." not in action.id[5:]
     ]
@@ -125,7 +125,7 @@ def _cell(text: str) -> str:
 
 
 def main() -> None:
-    """Writes the page; the path may be given."""
+    """Writes the page, to the path in the first argument if given."""
     from tui.tables.registry import TABLES
 
     path = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).parents[2] / "docs" / "keys.md"

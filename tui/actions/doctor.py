@@ -1,4 +1,4 @@
-"""The examination of all networks: opened, and the keys of its page."""
+"""Actions that open the doctor (network diagnostics), and the keys of its page."""
 
 from __future__ import annotations
 

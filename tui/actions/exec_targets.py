@@ -1,4 +1,4 @@
-"""Containers of an object that a shell can be opened in, on this node and on others that can be reached."""
+"""Finds the containers of an object that a shell can be opened in, on this node or a reachable one."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tui.details.container import container_name
 
 #: Kinds that have containers.
 EXEC_KINDS = frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE})
-#: The healthy first; a container without a health check has the empty word.
+#: Healthy containers first; the empty string means no health check.
 _HEALTH_ORDER = ("healthy", "", "starting", "unhealthy")
 
 
@@ -22,29 +22,31 @@ class ExecTarget(Struct, frozen=True):
     """Container that a shell can be opened in."""
 
     key: Key
-    """The container's; its task's where the container is not listed yet."""
+    """Key of the container, or of its task if the container is not listed yet."""
     name: str
     """Short name: ``webapp1.2``."""
     node_id: str = ""
     health: str = ""
-    """``healthy``, ``starting``, ``unhealthy``; empty where there is no health check, or it is not known."""
+    """``healthy``, ``starting`` or ``unhealthy``; empty if unknown or without a health check."""
     slot: int = 0
     address: str = ""
-    """On the network it is found by, without prefix length; empty where it is not known."""
+    """IP address without prefix length; empty if unknown."""
     task_id: str = ""
-    """Task of a swarm's container: the same before and after the container was listed."""
+    """ID of the swarm task; stays the same once the container is listed."""
 
     def is_same(self, other: ExecTarget) -> bool:
-        """Tells whether both are the same container; a new one with the same name is not."""
+        """Returns whether both are the same container; a replacement with the same name is not."""
         return self.key == other.key or (self.task_id != "" and self.task_id == other.task_id)
 
 
 def exec_targets(
     snapshot: Snapshot, key: Key, *, can_connect: bool, needs: str = "this needs"
 ) -> tuple[ExecTarget, ...] | str:
-    """All containers that ``key`` means, the best first: the healthy ones, then this engine's. ``reaching`` says
-    that other nodes are connected to on demand. A sentence part where there is none, which says where it runs, or
-    what ``needs`` a running one."""
+    """Returns the containers of ``key``, healthy ones first, then local ones.
+
+    ``can_connect`` means that other nodes are connected on demand. If there is no usable container, returns the reason
+    as a message fragment; ``needs`` names what requires a running one.
+    """
     name = name_of(snapshot, key)
     match key.kind:
         case Kind.CONTAINER:
@@ -64,7 +66,7 @@ def exec_targets(
 def skipped_replicas(
     snapshot: Snapshot, key: Key, targets: Sequence[ExecTarget], *, can_connect: bool
 ) -> tuple[str, ...]:
-    """Replicas of a service that run but are not among ``found``, each with the reason as a sentence part."""
+    """Returns a reason for each running replica of a service that is not among ``targets``."""
     if key.kind is not Kind.SERVICE:
         return ()
     related = relations(snapshot)
@@ -80,13 +82,13 @@ def skipped_replicas(
 
 
 def tasks_unlisted(snapshot: Snapshot, key: Key) -> bool:
-    """Tells whether the tasks of a service have not been listed yet, so that its nodes are unknown."""
+    """Returns whether a service's tasks are not listed yet, so its nodes are unknown."""
     service = snapshot.services.get(key.id) if key.kind is Kind.SERVICE else None
     return service is not None and Kind.TASK not in snapshot.listed and key.id not in snapshot.tasks_of
 
 
 def unreachable_reason(snapshot: Snapshot, node_id: str, can_connect: bool) -> str:
-    """Why the engine of a node cannot be asked now; empty where it can, or may be once it is connected."""
+    """Returns why a node's engine is unreachable; empty if it is reachable or may be once connected."""
     if is_connected(snapshot, node_id):
         return ""
     name = snapshot.node_name(node_id)

@@ -1,4 +1,4 @@
-"""Files of containers and volumes: ``f`` on a row, ``:cp`` as ``docker cp``, and what can be done in a folder."""
+"""File actions for containers and volumes: ``f`` on a row, ``:cp``, and the keys of the file browser."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _VIEW = frozenset({"files"})
 
 
 def _container(context: ActionContext, key: Key) -> Key | str:
-    """The container whose files are meant, also a stopped one; a sentence part where there is none."""
+    """Returns the container to browse, even a stopped one, or the reason why there is none."""
     if key.kind is Kind.CONTAINER and key.id in context.snapshot.containers:
         return key
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
@@ -27,8 +27,10 @@ def _container(context: ActionContext, key: Key) -> Key | str:
 
 
 def files_location(context: ActionContext, key: Key) -> Location | str:
-    """The folder that ``f`` opens: the root of a container, or a volume where a container has it, if possible a running
-    one. A sentence part where there is none."""
+    """Returns the location that ``f`` opens, or the reason why there is none.
+
+    That is a container's root, or a volume's mount point in a container, preferably a running one.
+    """
     if key.kind is not Kind.VOLUME:
         container_key = _container(context, key)
         return container_key if isinstance(container_key, str) else Location("files", (container_key,), argument="/")
@@ -54,13 +56,13 @@ def _open(context: ActionContext) -> None:
 
 
 def short_name(snapshot: Snapshot, key: Key) -> str:
-    """``web.1``, as people call a container."""
+    """Returns a container's short name, such as ``web.1``."""
     container = snapshot.containers.get(key.id)
     return container_name(container, snapshot) if container is not None else name_of(snapshot, key)
 
 
 def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:
-    """Reads the places of a copy. Raises ``ValueError`` with a sentence."""
+    """Parses the source and target of a copy. Raises ``ValueError`` on bad input."""
     copied = parse_copy(context.arguments)
     key = find(context.snapshot, copied.name, LOOKUP_ORDER)
     container = key if isinstance(key, str) else _container(context, key)

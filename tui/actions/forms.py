@@ -1,4 +1,4 @@
-"""Forms: opened on the list of what they make or on the row they change. Each noun adds its own here."""
+"""Actions that open forms: create forms from a list, edit and duplicate forms from a row."""
 
 from __future__ import annotations
 
@@ -21,8 +21,10 @@ def opens_form(
     low_priority: bool = False,
     when: Callable[[ActionContext], Applies] | None = None,
 ) -> ActionSpec:
-    """The action ``service.new``, ``service.edit`` or ``service.duplicate`` in the list of services: the first is
-    about no row, the second stands on the describe page too."""
+    """Builds an action such as ``service.new``, ``service.edit`` or ``service.duplicate``.
+
+    ``new`` needs no selected row; ``edit`` is also available on the describe page.
+    """
     noun, _, operation = id.partition(".")
     of_row = operation != "new"
     return ActionSpec(
@@ -42,7 +44,7 @@ def opens_form(
 
 
 def _data_forms(noun: str) -> tuple[ActionSpec, ...]:
-    """The forms of configs or secrets."""
+    """Returns the form actions for configs or secrets."""
     new = f"Creates a {noun} from typed text, your editor or a file."
     edit = f"Makes the next version of the {noun} in your editor, and moves its services over to it."
     return (

@@ -1,4 +1,4 @@
-"""Ports of containers on this machine: ``F`` on a row, and the list of those that are open."""
+"""Port forwarding actions: ``F`` on a row, ``:forward``, and the list of open forwards."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PORTS = re.compile(r"(\d{1,5})(?::(\d{1,5}))?", re.ASCII)
 
 
 def parse_ports(text: str) -> tuple[int, int]:
-    """Reads ``PORT[:LOCAL]``; a local port of 0 leaves the choice open. Raises ``ValueError`` with a sentence."""
+    """Parses ``PORT[:LOCAL]``; local port 0 means any. Raises ``ValueError`` on bad input."""
     match = _PORTS.fullmatch(text)
     port, local = (int(part or 0) for part in match.groups()) if match else (0, 0)
     if not 0 < port < 65536 or local > 65535:
@@ -31,8 +31,10 @@ def parse_ports(text: str) -> tuple[int, int]:
 
 
 def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
-    """Reads ``PORT[:LOCAL]`` together with the values of ``--port`` and ``--local``; each may be empty. Raises
-    ``ValueError`` with a sentence."""
+    """Parses ``PORT[:LOCAL]`` together with ``--port`` and ``--local``, each of which may be empty.
+
+    Raises ``ValueError`` on bad input.
+    """
     for option, value in (("--port", port), ("--local", local)):
         if value and not (re.fullmatch(r"[0-9]{1,5}", value) and (option == "--port") <= int(value) < 65536):
             raise ValueError(f"{option} takes a port from 1 to 65535, not {value}")
@@ -45,7 +47,7 @@ def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
 
 
 def exposed(ui: Ui, snapshot: Snapshot, key: Key) -> list[int]:
-    """The TCP ports that the container of an object declares."""
+    """Returns the TCP ports that the object's container exposes."""
     targets = exec_targets(snapshot, key, can_connect=connects_on_demand(ui))
     container = None if isinstance(targets, str) else snapshot.containers.get(targets[0].key.id)
     return sorted({p.container_port for p in container.ports if p.protocol == "tcp"}) if container is not None else []
@@ -56,8 +58,10 @@ def _can_forward(context: ActionContext) -> Applies:
 
 
 def _prompt(context: ActionContext) -> None:
-    """Opens the line with the first port that the container declares. Without one, ``--port`` keeps completion from
-    proposing other containers."""
+    """Prefills the command line with the container's first exposed port.
+
+    If it has none, ``--port`` stops completion from suggesting other containers.
+    """
     declared = exposed(context.ui, context.snapshot, context.targets[0])
     context.ui.edit_command(f"forward {declared[0] if declared else '--port '}")
 
@@ -71,7 +75,7 @@ class _Request(NamedTuple):
 
 
 def _split_options(arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    """Separates options from other words. Raises ``ValueError`` with a sentence."""
+    """Separates options from positional arguments. Raises ``ValueError`` on bad input."""
     positional: list[str] = []
     options: dict[str, str] = {}
     rest = iter(arguments)
@@ -93,8 +97,10 @@ def _split_options(arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]
 
 
 def _parse_arguments(context: ActionContext) -> _Request:
-    """Reads ``NAME PORT[:LOCAL]`` and options; without ``NAME`` the row is meant. Raises ``ValueError`` with a
-    sentence."""
+    """Parses ``NAME PORT[:LOCAL]`` and options; without ``NAME``, uses the selected row.
+
+    Raises ``ValueError`` on bad input.
+    """
     names, options = _split_options(context.arguments)
     text = names.pop() if len(names) > ("--port" in options) else ""
     row = next((key for key in context.targets if key.kind in EXEC_KINDS), None)

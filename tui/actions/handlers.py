@@ -1,4 +1,4 @@
-"""Values for ``run`` that most actions share, the actions of pages, and the ``when`` of changes."""
+"""Shared ``run`` handlers and ``when`` conditions, and the factory for page actions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.locations import Location
 
 
 class Calls(Struct, frozen=True):
-    """Calls an act of the screen, or of the box or page on it, by name; words behind the verb go along."""
+    """Calls a named handler of the screen, or of its dialog or page, with the verb's arguments."""
 
     name: str
 
@@ -20,7 +20,7 @@ class Calls(Struct, frozen=True):
 
 
 class Opens(Struct, frozen=True):
-    """Opens a view or page that is about no object."""
+    """Opens a view or page without a scope."""
 
     view: str
 
@@ -29,7 +29,7 @@ class Opens(Struct, frozen=True):
 
 
 class OpensForm(Struct, frozen=True):
-    """Opens a form by its id in ``tui.forms.registry``, for the row where it edits one."""
+    """Opens a form by its ID in ``tui.forms.registry``; with ``of_row``, for the selected row."""
 
     form: str
     of_row: bool = False
@@ -39,7 +39,7 @@ class OpensForm(Struct, frozen=True):
 
 
 class Prompts(Struct, frozen=True):
-    """Opens the prompt or box that asks for the rest of a change: a name of ``tui.screens.change.dialogs``."""
+    """Opens the named prompt or dialog that collects the rest of a change."""
 
     name: str
 
@@ -48,7 +48,7 @@ class Prompts(Struct, frozen=True):
 
 
 class MakesChange(Struct, frozen=True):
-    """Makes the change of docker commands, for the rows."""
+    """Builds the docker commands for the selected rows and runs them as a change."""
 
     lines: LineBuilder
 
@@ -72,8 +72,10 @@ def page_action(
     low_priority: bool = False,
     changes: bool = False,
 ) -> ActionSpec:
-    """An action that a page does: ``files.up`` calls ``files-up`` in the view ``files``, unless ``call`` and ``views``
-    say otherwise."""
+    """Builds an action that a page implements.
+
+    By default, ``files.up`` calls ``files-up`` in the view ``files``; ``call`` and ``views`` override that.
+    """
     return ActionSpec(
         id=id,
         title=title,
@@ -93,12 +95,12 @@ def page_action(
 
 
 def needs_manager(context: ActionContext) -> Applies:
-    """Tells whether the swarm can be changed from here: a manager answers, and there is a leader."""
+    """Returns whether the swarm can be changed from here: a manager responds and there is a leader."""
     return context.snapshot.manager_problem.rstrip(".") or True
 
 
 def can_change_row(context: ActionContext) -> Applies:
-    """Tells whether the row still exists and can be changed from here."""
+    """Returns whether the row still exists and can be changed from here."""
     key = context.target
     if key is not None and get(context.snapshot, key) is None:
         return f"the {key.kind.value} is gone"

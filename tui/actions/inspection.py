@@ -1,4 +1,4 @@
-"""Looking closer: describe, YAML and JSON, logs, copy; and the keys of those pages."""
+"""Inspection actions (describe, YAML, JSON, logs, copy) and the keys of those pages."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.locations import Location
 
 #: Kinds that can be inspected.
 INSPECTED = frozenset(Kind) - {Kind.STACK, Kind.PROJECT, Kind.SWARM, Kind.ENGINE}
-#: Logs that are followed at once, at most.
+#: Maximum number of logs followed at once.
 _MAX_LOGS = 60
 
 
@@ -33,8 +33,9 @@ def _json(context: ActionContext) -> None:
 
 
 def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
-    """The task whose log tells why: of a task the one that was in its slot before, of a service the one that
-    ended last. A sentence where none is known."""
+    """Returns a task's predecessor in its slot, or a service's most recently ended task, or the reason why there is
+    none.
+    """
     name = name_of(snapshot, key)
     if key.kind is Kind.TASK:
         task = snapshot.tasks.get(key.id)

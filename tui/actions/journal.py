@@ -1,4 +1,4 @@
-"""The journal of changes: opened, and what can be done with one of its lines."""
+"""Actions that open the journal of changes, and the keys for its entries."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Names that a container may use, and what its resolver answers."""
+"""Actions for the DNS page: the names a container can use, and how they resolve."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Moving about: views, back, history, panes, the cursor and marks."""
+"""Navigation actions: views, back, history, panes, cursor and marks."""
 
 from __future__ import annotations
 
@@ -200,7 +200,7 @@ PANES: tuple[ActionSpec, ...] = (
 )
 
 
-#: Lists with rows that something can be done to.
+#: Lists whose rows can be marked.
 _MARKABLE = TABLE_IDS - {"capture"}
 MOVES: tuple[ActionSpec, ...] = (
     _call("move.down", "down", "Moves one row down.", ("j", "down"), "cursor-down"),

@@ -1,4 +1,4 @@
-"""Networks by key and verb: a new one, connecting and detaching containers, removing, pruning."""
+"""Network actions: create, connect, disconnect, remove and prune."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def _container(context: ActionContext) -> Container | None:
 
 
 def _can_connect(context: ActionContext) -> Applies:
-    """Tells whether a container can be connected to another network."""
+    """Returns whether the container can be connected to another network."""
     container = _container(context)
     if container is None:
         return "the container is gone"
@@ -36,7 +36,7 @@ def _can_connect(context: ActionContext) -> Applies:
 
 
 def _accepts_containers(context: ActionContext) -> Applies:
-    """Tells whether containers can be connected to a network."""
+    """Returns whether containers can be connected to the network."""
     network = _network(context)
     if network is None:
         return "the network is gone"
@@ -71,13 +71,13 @@ def _removable(context: ActionContext) -> Applies:
 
 
 def _scope_container(context: ActionContext) -> Key | None:
-    """The container whose networks are listed."""
+    """Returns the container whose networks are listed, if any."""
     scope = context.location.scope[-1] if context.location.scope else None
     return scope if scope is not None and scope.kind is Kind.CONTAINER and context.location.view == "networks" else None
 
 
 def _remove(context: ActionContext) -> None:
-    """Removes them; where the networks of a container are listed, disconnects it from those."""
+    """Removes the selected networks; in a container's network list, disconnects it from them instead."""
     from tui.actions.changing import name_in_line, removal_lines
 
     container = _scope_container(context)
@@ -95,7 +95,7 @@ def _remove(context: ActionContext) -> None:
 
 
 def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
-    """(the network whose endpoints are listed, the container or name of the one under the cursor)."""
+    """Returns the network whose endpoints are listed, and the ID of the selected container or endpoint."""
     network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
     key = context.target
     if network is None or key is None:

@@ -1,4 +1,4 @@
-"""Objects of the snapshot by key and by the names that people use for them."""
+"""Looks up snapshot objects by key, name or ID prefix."""
 
 from __future__ import annotations
 
@@ -12,32 +12,32 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.actions.line.near import nearest
 
-#: From which length on the head of an ID names an object.
+#: Minimum length of an ID prefix.
 _SHORTEST_ID = 4
 
 
 def all_of(snapshot: Snapshot, kind: Kind) -> Mapping[str, Any]:
-    """All known objects of a kind by id; of the swarm and the engine themselves none."""
+    """Returns all known objects of a kind by ID; empty for the swarm and engine kinds."""
     if kind is Kind.PROJECT:
         return projects(snapshot)
     return MappingProxyType({}) if kind in (Kind.SWARM, Kind.ENGINE) else getattr(snapshot, f"{kind.value}s")
 
 
 def get(snapshot: Snapshot, key: Key) -> Value | None:
-    """The object, or ``None`` where it is not (or no longer) known."""
+    """Returns the object, or ``None`` if it is not in the snapshot."""
     obj: Value | None = all_of(snapshot, key.kind).get(key.id)
     return obj
 
 
 def vanished(keys: Iterable[Key], snapshot: Snapshot, before: Snapshot) -> str:
-    """Names the objects that existed ``before`` and are gone; empty where none is."""
+    """Lists the names of objects that existed in ``before`` but no longer do; empty if there are none."""
     return listing(
         [name_of(before, key) for key in keys if get(before, key) is not None and get(snapshot, key) is None]
     )
 
 
 def name_of(snapshot: Snapshot, key: Key) -> str:
-    """Returns the name of an object; the head of its ID where it has none or is gone."""
+    """Returns an object's name, or its short ID if it has no name or no longer exists."""
     obj = get(snapshot, key)
     if isinstance(obj, Task):
         return relations(snapshot).task_name(obj)
@@ -46,7 +46,7 @@ def name_of(snapshot: Snapshot, key: Key) -> str:
 
 
 def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]]:
-    """Every name with its object; ended tasks are left out, their slot's present one has the name."""
+    """Yields (name, key) for all objects. Ended tasks are skipped, because the slot's current task has their name."""
     for kind in kinds:
         for obj in all_of(snapshot, kind).values():
             if isinstance(obj, Task):
@@ -58,14 +58,16 @@ def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]
 
 
 def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
-    """The objects of a kind with a name; of tasks the one that is to run, where another still leaves its place."""
+    """Returns the objects of a kind with a name. Among tasks, prefers the one whose desired state is running."""
     keys = [key for candidate, key in names(snapshot, (kind,)) if candidate == name]
     return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
 
 
 def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
-    """The object that a name, an ID or the head of an ID (from 4 characters on) means; kinds that come first
-    are looked through first. Returns a sentence where there is none, or where several have it."""
+    """Resolves a name, ID or ID prefix (at least 4 characters), searching ``kinds`` in order.
+
+    Returns an error message if nothing matches or the name is ambiguous.
+    """
     ordered = tuple(kinds)
     near: list[str] = []
     for kind in ordered:
@@ -97,7 +99,7 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
 
 
 def containers_shown_as(snapshot: Snapshot, name: str) -> list[Key]:
-    """Running containers that lists call so: by their task, whose name is shorter than their own."""
+    """Returns the running containers that lists show under ``name``, their shorter task name."""
     from tui.details.container import container_name
 
     return [
@@ -129,13 +131,13 @@ def _ambiguous_error(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
 
 
 def format_kinds(kinds: Iterable[Kind]) -> str:
-    """``service, task or container``."""
+    """Formats kinds as ``service, task or container``."""
     words = [kind.value for kind in kinds]
     return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
 
 
 def is_connected(snapshot: Snapshot, node_id: str) -> bool:
-    """Tells whether the engine of a node is connected: this node's, or one with a live link."""
+    """Returns whether a node's engine is connected: the local one, or one with a live link."""
     if node_id in ("", snapshot.node_id):
         return True
     link = snapshot.links.get(node_id)

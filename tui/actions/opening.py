@@ -1,4 +1,4 @@
-"""Going in with ``enter``, and across: owner, node, used by, why."""
+"""Drill-down actions (``enter``) and cross-references: owner, node, used by, why."""
 
 from __future__ import annotations
 
@@ -17,8 +17,10 @@ from tui.locations import Location
 
 
 def scope_with(location: Location, key: Key) -> tuple[Key, ...]:
-    """The path drilled through with one more step; a step that is already its end is not taken twice, and from
-    a list that is no drill-down (events, ports, overview, topology) a new path begins."""
+    """Returns the drill-down path extended by ``key``, unless it already ends there.
+
+    From events, ports, overview and topology, a new path starts.
+    """
     base = location.scope if location.view in _DRILLS else ()
     return base if base and base[-1] == key else (*base, key)
 
@@ -27,7 +29,7 @@ _DRILLS = frozenset(VIEWS) - {"overview", "topology", "events", "ports"}
 
 
 class GoTo(Struct, frozen=True):
-    """The ``run`` of an action that shows a view below the object under the cursor."""
+    """Action handler that opens a view scoped to the object under the cursor."""
 
     view: str
 
@@ -38,8 +40,7 @@ class GoTo(Struct, frozen=True):
 
 
 def _container_available(task: Task, snapshot: Snapshot, can_connect: bool) -> bool:
-    """Tells whether the container of a task is known, or will be once its page has it listed; of another node
-    once that is connected."""
+    """Returns whether a task's container is known, or will be once its node is connected and listed."""
     if task.container_id in snapshot.containers:
         return True
     if not task.container_id or task.state != "running":
@@ -69,7 +70,7 @@ def _open(kind: Kind, view: str, title: str, help: str) -> ActionSpec:
         help=help,
         keys=("enter",),
         kinds=frozenset({kind}),
-        # In the list of rollouts enter means the rollout, in that of traffic the traffic.
+        # In the rollouts and traffic lists, enter opens the rollout or the traffic instead.
         views=LIST_IDS - {"rollouts", "traffic"},
         verb="open",
         arguments="NAME",
@@ -106,8 +107,11 @@ OPEN: tuple[ActionSpec, ...] = (
 
 
 def owner_of(snapshot: Snapshot, key: Key) -> Key | str:
-    """Finds the owner of an object: of a task its node, of a container its task, of a service, network, config or
-    secret its stack, of a volume or image its node. A sentence where it has none, or an unknown one."""
+    """Returns an object's owner, or the reason why there is none.
+
+    A container belongs to its task; a task, volume or image to its node; a service, network, config or secret to its
+    stack.
+    """
     obj = get(snapshot, key)
     name = name_of(snapshot, key)
     match obj:
@@ -154,7 +158,7 @@ def _to_owner(context: ActionContext) -> None:
 
 
 def show_in_list(context: ActionContext, key: Key) -> None:
-    """Goes to an object in its list."""
+    """Selects an object in its list."""
     task = context.snapshot.tasks.get(key.id)
     scope = (Key(Kind.SERVICE, task.service_id),) if task is not None else ()
     context.ui.go(Location(f"{key.kind.value}s", scope, cursor=key))

@@ -1,4 +1,4 @@
-"""Actions of the program: engine facts, drivers, contexts, themes, cost, demo."""
+"""Program-level actions: engine info, drivers, contexts, themes, API usage, demo."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def _context(context: ActionContext) -> None:
 
 
 def size(count: int) -> str:
-    """``812 B``, ``3.1 MB``: decimal units, as network meters count."""
+    """Formats bytes in decimal units: ``812 B``, ``3.1 MB``."""
     amount = float(count)
     for unit in ("B", "kB", "MB", "GB"):
         if amount < 1000 or unit == "GB":

@@ -1,4 +1,4 @@
-"""Compose projects by key, as plain docker commands for their containers."""
+"""Actions on Compose projects, implemented as docker commands for their containers."""
 
 from __future__ import annotations
 
@@ -14,8 +14,11 @@ def _exists(context: ActionContext) -> Applies:
 
 
 def _line_builder(verb: str) -> LineBuilder:
-    """Makes the line of a docker command for all containers. They start behind what they depend on, and stop before it.
-    ``stop`` starts projects of which nothing runs."""
+    """Returns a function that builds the docker commands for a project's containers.
+
+    Containers start after their dependencies and stop before them. ``stop`` starts a project in which nothing is
+    running.
+    """
 
     def lines(context: ActionContext) -> ChangeLines:
         by_name = projects(context.snapshot)

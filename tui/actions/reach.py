@@ -1,4 +1,4 @@
-"""Nodes over SSH: trying again, host keys, the mapping, and questions that wait."""
+"""SSH actions on nodes: reconnect, host keys, SSH settings and pending confirmations."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
 
-#: Lists of what each node has of its own: nodes that could not be asked are rows below them.
+#: Lists of node-local objects; unreachable nodes appear as rows below them.
 PER_NODE = frozenset({"containers", "volumes", "images", "networks", "endpoints", "top"})
 _NODE = frozenset({Kind.NODE})
 
 
 def unreachable_nodes(context: ActionContext) -> tuple[str, ...]:
-    """Ids of nodes that could not be asked, by name."""
+    """Returns the IDs of unreachable nodes, sorted by name."""
     snapshot = context.snapshot
     failed_states = (LinkState.STALE, LinkState.DENIED, LinkState.UNREACHABLE)
     node_ids = [node_id for node_id, link in snapshot.links.items() if link.state in failed_states]
@@ -44,7 +44,7 @@ def _retry(context: ActionContext) -> None:
 
 
 def refused_keys(context: ActionContext) -> tuple[str, ...]:
-    """Ids of nodes whose host key is refused."""
+    """Returns the IDs of nodes whose host key was rejected."""
     nodes = context.ui.cluster.nodes
     if nodes is None:
         return ()

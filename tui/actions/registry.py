@@ -1,4 +1,4 @@
-"""All actions, assembled from the modules of their nouns."""
+"""Registry of all actions."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from tui.actions.swarm import SWARM
 from tui.actions.trace import TRACE
 from tui.actions.traffic import TRAFFIC
 
-#: Every action but those that sort, which are made from the tables.
+#: All actions except the sort actions, which are generated from the tables.
 ACTIONS: tuple[ActionSpec, ...] = (
     *OPENING,
     *SHELL,
@@ -66,10 +66,10 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *FORM_KEYS,
     *PAGE_MODE_KEYS,
 )
-#: Names of the acts that actions call; a page, a box or the screen does each.
+#: Names of the handlers that actions call; a page, a dialog or the screen implements each.
 CALLED = frozenset(action.run.name for action in ACTIONS if isinstance(action.run, Calls))
 
 
 def actions_for(tables: Tables) -> tuple[ActionSpec, ...]:
-    """``ACTIONS``, and those that sort by the columns of ``tables``."""
+    """Returns ``ACTIONS`` plus the sort actions for ``tables``."""
     return (*ACTIONS, *sort_actions(tables))

@@ -1,4 +1,4 @@
-"""Rollouts: the list of them, one of them, and the way back."""
+"""Rollout actions: open, leave and roll back."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _SERVICE = frozenset({Kind.SERVICE})
 
 
 def _keys(context: ActionContext) -> tuple[Key, ...]:
-    """The services that are meant: the rows', else that of the page."""
+    """Returns the selected services, or else the page's service."""
     rows = tuple(key for key in context.targets if key.kind is Kind.SERVICE)
     return rows or tuple(key for key in context.location.scope if key.kind is Kind.SERVICE)[-1:]
 

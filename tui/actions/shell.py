@@ -1,4 +1,4 @@
-"""Shells: ``x`` on a container, task, service or node, and ``:exec`` with the options of ``docker exec``."""
+"""Shell actions: ``x`` on a container, task, service or node, and ``:exec`` with ``docker exec`` options."""
 
 from __future__ import annotations
 
@@ -13,18 +13,20 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
 from tui.actions.views import LIST_IDS
 from tui.locations import Location
 
-#: A name means the first of these.
+#: Name lookup order.
 LOOKUP_ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
 
 
 def connects_on_demand(ui: Ui) -> bool:
-    """Tells whether other nodes are connected to on demand."""
+    """Returns whether other nodes are connected on demand."""
     return ui.cluster.nodes is not None
 
 
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
-    """The container that a command runs in, of those that are listed and whose node is connected: of a service the
-    best. A sentence part where there is none, which says where it runs instead, or what ``needs`` a running one."""
+    """Returns the best listed container on a connected node, or the reason why there is none.
+
+    ``needs`` is as in ``exec_targets``.
+    """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
         return targets
@@ -33,8 +35,10 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
 
 
 def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
-    """Why there is no login shell on a machine; empty where there is one. ``own`` is that answer for the machine of the
-    engine we are started on."""
+    """Returns why a login shell cannot be opened on a node; empty if it can.
+
+    ``local_error`` is the result for the primary engine's node.
+    """
     node = snapshot.nodes.get(key.id)
     if node is None:
         return "the node is gone"
@@ -49,7 +53,7 @@ def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_e
 
 
 def _local_shell_error(context: ActionContext) -> str:
-    """Why there is no shell on the first engine's machine; empty where that is this one, or is reached over SSH."""
+    """Returns why the primary engine's machine has no shell; empty if it is local or connected over SSH."""
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
         return ""
@@ -60,7 +64,7 @@ def _local_shell_error(context: ActionContext) -> str:
 
 
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
-    """Tells whether the row has a container, or is a machine, that can be entered; ``needs`` as in ``entrances``."""
+    """Returns whether a shell can be opened for the row's container or node; ``needs`` is as in ``exec_targets``."""
     key = context.target
     if key is None:
         return ""
@@ -83,11 +87,13 @@ def _replicas_pending(context: ActionContext, key: Key) -> bool:
 
 
 def exec_in(context: ActionContext, key: Key, request: ExecRequest, *, choose: bool = False) -> None:
-    """Runs a request in the container that ``key`` means, or says why there is none. With ``choose`` a person picks
-    one where there are several."""
+    """Runs a request in the container of ``key``, or shows why it cannot.
+
+    With ``choose``, the user picks among several.
+    """
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
     if choose and _replicas_pending(context, key):
-        # The other replicas are known in a moment: the box shows them then.
+        # The other replicas are still loading; the dialog shows them when they arrive.
         context.ui.choose_replica(key, () if isinstance(targets, str) else targets, request)
     elif isinstance(targets, str):
         context.ui.show_message(f"{targets}.", bad=True)
@@ -108,7 +114,7 @@ def _shell(context: ActionContext) -> None:
 
 
 def _can_reach(context: ActionContext) -> Applies:
-    """Tells whether the network of the row can be entered: for a node, its engine suffices."""
+    """Returns whether the row's network namespace can be entered; for a node, its engine is enough."""
     key = context.target
     if key is None or key.kind is not Kind.NODE:
         return can_exec(context)
@@ -125,7 +131,7 @@ def _tools(context: ActionContext) -> None:
 
 
 class ExecLine(Struct, frozen=True):
-    """``NAME`` and what is to run there; ``name`` empty means the row under the cursor."""
+    """A parsed ``:exec`` line; an empty ``name`` means the row under the cursor."""
 
     name: str
     request: ExecRequest
@@ -137,8 +143,10 @@ _SWITCHES = {"i": "stdin", "t": "tty"}
 
 
 def parse_exec(args: tuple[str, ...] | list[str]) -> ExecLine | str:
-    """Reads ``NAME [-u USER] [-w DIR] [-e K=V] [--] [CMD …]`` and Docker's own ``[-it …] NAME CMD …`` alike.
-    Returns a sentence where it cannot be."""
+    """Parses ``NAME [-u USER] [-w DIR] [-e K=V] [--] [CMD …]`` or Docker's ``[-it …] NAME CMD …``.
+
+    Returns an error message on bad input.
+    """
     user = workdir = name = ""
     env: list[str] = []
     privileged = False
@@ -203,14 +211,14 @@ def _exec(context: ActionContext) -> None:
 
 
 class AllLine(Struct, frozen=True):
-    """``NAME -- COMMAND`` with ``NAME`` a service, or ``nodes``."""
+    """A parsed ``:all NAME -- COMMAND`` line; ``NAME`` is a service or ``nodes``."""
 
     name: str
     command: str
 
 
 def parse_all(text: str) -> AllLine | str:
-    """Reads what stands behind ``:all``. Returns a sentence where it cannot be."""
+    """Parses the text after ``:all``. Returns an error message on bad input."""
     name, dashes, command = f" {text} ".partition(" -- ")
     name, command = name.strip().strip("'\""), command.strip()
     if not name and not dashes:

@@ -1,4 +1,4 @@
-"""Stacks by key and verb: a new one from a compose file, the same file once more, and a file written from a stack."""
+"""Stack actions: deploy from a compose file, redeploy, and export a compose file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Images and volumes by key and verb: new ones, tags, and images on all nodes that need them."""
+"""Image and volume actions: create, pull, tag and clean up, on any node."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ _IMAGE = frozenset({Kind.IMAGE})
 
 
 def _command_on(snapshot: Snapshot, node_id: str, *args: str) -> str:
-    """The docker command for the engine of a node: ``docker -H ssh://worker-1 pull nginx``."""
+    """Builds a docker command for a node's engine: ``docker -H ssh://worker-1 pull nginx``."""
     local = node_id in ("", snapshot.node_id)
     return quoting.join(["docker", *(() if local else ("-H", f"ssh://{snapshot.node_name(node_id)}")), *args])
 
 
 def _opens(form: str) -> Callable[[ActionContext], None]:
-    """Opens a form for the node of the row under the cursor."""
+    """Returns a handler that opens a form for the node of the selected row."""
 
     def run(context: ActionContext) -> None:
         node_id = getattr(get(context.snapshot, context.target) if context.target else None, "node_id", "")
@@ -35,14 +35,14 @@ def _opens(form: str) -> Callable[[ActionContext], None]:
 
 
 def _pull(context: ActionContext) -> ChangeLines:
-    """``:pull IMAGE``, as docker does on the engine that we are connected to."""
+    """Builds ``docker pull IMAGE`` for the connected engine."""
     if not context.arguments:
         raise ValueError(":pull takes an image, such as nginx:1.28.")
     return ChangeLines((quoting.join(["docker", "pull", *context.arguments]),))
 
 
 def _fetch(context: ActionContext) -> ChangeLines:
-    """Pulls an image on each node that runs containers of its repository, else on all that can be reached."""
+    """Pulls an image on each node that has containers of its repository, or else on all reachable nodes."""
     from backends.change.cli.image_reference import name_and_tag
 
     if len(context.arguments) != 1:
@@ -71,12 +71,12 @@ def _has_tag(context: ActionContext) -> Applies:
     return True if isinstance(image, Image) and image.moving_tag else "the image has no tag that could be pulled"
 
 
-#: What ``X`` cleans up on a node in Disk.
+#: Commands that ``X`` runs for a node in the Disk view.
 _PRUNE_COMMANDS = (("container", "prune"), ("image", "prune", "--all"), ("builder", "prune", "--all"))
 
 
 def _clean(context: ActionContext) -> None:
-    """Removes what is unused, each thing by name: of the marked rows, else of those shown for the node of the row."""
+    """Removes unused objects by name, from the marked rows or else the visible rows on the selected row's node."""
     from backends.change.cli.flag_error import BadCommand
 
     snapshot = context.snapshot
@@ -99,8 +99,10 @@ def _clean(context: ActionContext) -> None:
 
 
 def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
-    """Those images and volumes that a prune with ``--all`` selects. Raises ``BadCommand`` where a filter of docker's
-    ``config.json`` is wrong for them, or cannot be applied."""
+    """Returns the images and volumes that ``prune --all`` would remove.
+
+    Raises ``BadCommand`` if a filter in docker's ``config.json`` is invalid for them or cannot be applied.
+    """
     from backends.change.clean_up import prunable
 
     objects = [thing for key in keys if isinstance(thing := get(snapshot, key), Image | Volume)]

@@ -1,4 +1,4 @@
-"""The swarm itself: started here, joined by other machines, its tokens, its settings, left again."""
+"""Swarm actions: init, join, tokens, settings, recovery and leave."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def _quorum_lost(context: ActionContext) -> Applies:
 
 
 def _recover(context: ActionContext) -> None:
-    """Makes a new cluster of this manager alone, at the address that the others know."""
+    """Forces a new single-manager cluster, at the address that the other nodes know."""
     engine = context.snapshot.engine
     address = engine.swarm.node_addr if engine is not None else ""
     at = ("--advertise-addr", address) if address else ()

@@ -1,4 +1,4 @@
-"""Why A cannot reach B: the key ``T``, and the keys of its page."""
+"""Trace actions (why A cannot reach B): the key ``T`` and the keys of the trace page."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ from tui.locations import Location
 
 
 def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
-    """Reads ``:trace [FROM] TO``: where it begins, and the other end as typed, empty if that is to be asked. Raises
-    ``ValueError`` with a sentence."""
+    """Parses ``:trace [FROM] TO`` into the source and the destination as typed (empty to prompt for it).
+
+    Raises ``ValueError`` on bad input.
+    """
     *first, to = context.arguments or ("",)
     if len(first) > 1:
         raise ValueError("trace takes two ends, such as web db:5432")
@@ -37,7 +39,7 @@ def _preview(context: ActionContext) -> str:
 
 
 def _trace(context: ActionContext) -> None:
-    """Goes to the trace; asks for the other end first where it is not given."""
+    """Opens the trace, prompting for the destination if none was given."""
     try:
         source, to = _parse_endpoints(context)
     except ValueError as problem:

@@ -1,4 +1,4 @@
-"""The ends of a trace as people write them: ``web``, ``db:5432``, ``dns:53/udp``, ``worker-1:8080``."""
+"""Parses trace endpoints: ``web``, ``db:5432``, ``dns:53/udp``, ``worker-1:8080``."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from backends.ssh.names import is_address
 from backends.state.relations import relations
 from tui.actions.objects import find
 
-#: Kinds that an end may be; the first that has a name is meant.
+#: Kinds that an endpoint can be, in lookup order.
 KINDS = (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE)
 _ENDPOINT = re.compile(r"(?:\[(?P<six>[^]]*)\]|(?P<name>[^/:]*))(?::(?P<port>\d+))?(?:/(?P<protocol>\w+))?")
 
 
 def parse_endpoint(text: str) -> tuple[str, int, str] | str:
-    """Returns name, port (0 for none) and protocol, or a sentence that says what is wrong."""
+    """Returns name, port (0 for none) and protocol, or an error message."""
     text = text.strip()
     if text.count(":") > 1 and not text.startswith("["):
         return (text, 0, "tcp") if is_address(text) else f"{text} is no name with a port; db:5432 is one."
@@ -32,8 +32,10 @@ def parse_endpoint(text: str) -> tuple[str, int, str] | str:
 
 
 def target(snapshot: Snapshot, name: str, port: int, protocol: str) -> Key | str:
-    """Returns the object that a name means, or the name itself for an address outside of the swarm. Without a name, a
-    published port is meant, on every node. Raises ``LookupError`` with a sentence."""
+    """Resolves a name to an object, or returns it unchanged if it is an address outside the swarm.
+
+    An empty name means a published port on every node. Raises ``LookupError`` if nothing matches.
+    """
     if not name:
         if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):
             raise LookupError(f"Nobody publishes port {port}.")

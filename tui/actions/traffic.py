@@ -1,4 +1,4 @@
-"""Who talks to whom: of a row, of the other side of a connection, and of the whole swarm beside what could talk."""
+"""Traffic actions: connections of a row, of its peer and of the whole swarm, and the switch to reachability."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def _open(context: ActionContext) -> None:
     key = context.target
     if key is not None:
         scope = context.location.scope if context.location.view == "traffic" else scope_with(context.location, key)[:-1]
-        # Back at an object that one came through, the way there is forgotten.
+        # Returning to an object already in the path truncates the path there.
         scope = scope[: scope.index(key)] if key in scope else scope
         context.ui.go(Location("traffic", (*scope, key)))
 

@@ -1,6 +1,6 @@
-"""The views and pages by id: what people call them at ``:``, and what kinds of rows stand in them.
+"""Views and pages by ID, with their ``:`` names and the kinds of their rows.
 
-Titles, keys and their order are those of ``tui.frame.tabs``, which the skeleton frame reads too.
+Titles, keys and order come from ``tui.frame.tabs``, which the skeleton frame also uses.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from backends.model import Kind
 from tui.frame.tabs import MORE, TABS
 from tui.frame.tabs import title as _title
 
-#: Kinds that are objects people look at; rows of other keys (events, ports) stand for themselves only.
+#: Kinds of real objects. Rows with other keys (events, ports) represent only themselves.
 ALL_KINDS = frozenset(Kind) - {Kind.SWARM, Kind.ENGINE}
 _SERVICE = frozenset({Kind.SERVICE})
 _TRAFFIC = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER})
@@ -25,12 +25,12 @@ class ViewSpec(Struct, frozen=True, kw_only=True):
     id: str
     title: str
     description: str
-    """Part of a sentence for help: ``list of services``."""
+    """Fragment for help: ``list of services``."""
     aliases: tuple[str, ...] = ()
-    """Words at ``:`` beside its id."""
+    """``:`` names besides its ID."""
     key: str = ""
     kinds: frozenset[Kind] = frozenset()
-    """Kinds of the rows that may be under its cursor."""
+    """Kinds of rows that it can contain."""
 
 
 #: Pages whose title is not their id.
@@ -49,7 +49,7 @@ def _view(id: str, description: str, aliases: str = "", kinds: frozenset[Kind] =
     )
 
 
-#: List views, in the order of their tabs, then those behind ``0``.
+#: List views in tab order, followed by those that ``0`` cycles through.
 LISTS: tuple[ViewSpec, ...] = (
     _view(
         "overview",
@@ -80,10 +80,10 @@ LISTS: tuple[ViewSpec, ...] = (
     _view("rollouts", "services that are updating, paused, rolled back or recently changed", "", _SERVICE),
 )
 
-#: Ids of the views behind ``0``, in their order.
+#: IDs of the views that ``0`` cycles through, in order.
 MORE_IDS: tuple[str, ...] = tuple(view for view, _ in MORE)
 
-#: Lists that are only drilled into.
+#: Lists without a tab, reached by drill-down or command.
 INNER: tuple[ViewSpec, ...] = (
     _view("endpoints", "endpoints of a network", "", _TRAFFIC),
     _view("rollout", "one rollout, replica by replica", "", frozenset({Kind.TASK})),
@@ -104,7 +104,7 @@ INNER: tuple[ViewSpec, ...] = (
     _view("disk", "room that docker takes on every node", "", frozenset({Kind.NODE})),
 )
 
-#: Pages: one text or table about one thing, with ``esc`` back.
+#: Pages: text or a table about one subject; ``esc`` goes back.
 PAGES: tuple[ViewSpec, ...] = (
     _view("describe", "description of an object", "", ALL_KINDS),
     _view("inside", "processes and changed files of a container", "", frozenset({Kind.CONTAINER})),
@@ -133,11 +133,11 @@ LIST_IDS = frozenset(view.id for view in (*LISTS, *INNER))
 TABLE_IDS = LIST_IDS - {"overview", "topology"}
 #: Ids of all pages.
 PAGE_IDS = frozenset(view.id for view in PAGES)
-#: Ids of the pages with text that is searched by ``/`` and walked with ``n`` and ``N``.
+#: IDs of the text pages, searchable with ``/``, ``n`` and ``N``.
 TEXT_IDS = frozenset({"yaml", "logs", "describe", "inside", "layers", "why", "all", "trace"})
 
 
 def title(view: str) -> str:
-    """Returns the title of a view on screen; the id of an unknown one."""
+    """Returns a view's display title, derived from the ID for an unknown view."""
     spec = VIEWS.get(view)
     return spec.title if spec else _title(view)

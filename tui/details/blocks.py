@@ -1,4 +1,4 @@
-"""Blocks of lines beside and below each other, parted by thin rules: how Overview, Info and Drivers are laid out."""
+"""Lays out titled blocks in rows and columns, separated by thin rules. Used by Overview, Info and Drivers."""
 
 from __future__ import annotations
 
@@ -15,23 +15,25 @@ class Block(Struct, frozen=True):
 
     title: str
     rows: tuple[Line | Block, ...]
-    """A block among the rows stands for its rule: it starts below another in the same column."""
+    """A nested block is drawn as its title rule, which starts a new section in the same column."""
     right: str = ""
-    """At the right end of its rule, e.g. how many there are."""
+    """Text at the right end of the rule, such as a count."""
 
 
-#: Cells between the left edge of a column (or its line) and its text, and after its text.
+#: Padding on each side of a column's text, in cells.
 MARGIN = 2
 
 
 def text_cells(width: int) -> int:
-    """Cells that a row of a column of ``width`` may take."""
+    """Returns the cells available for text in a column of ``width``."""
     return max(width - 2 * MARGIN, 8)
 
 
 def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = ()) -> Line:
-    """``── Swarm ───┬── Nodes ─── 8 ──``: the titles of blocks that stand beside each other. ``above`` are the
-    columns at which the lines of the blocks above end."""
+    """Draws the title rule of adjacent blocks: ``── Swarm ───┬── Nodes ─── 8 ──``.
+
+    ``above`` lists the columns where the dividers of the blocks above end.
+    """
     total = sum(widths) + len(widths) - 1
     cells: list[tuple[str, str]] = [("─", "line")] * total
     start = 0
@@ -54,7 +56,7 @@ def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = 
 
 
 def _write(cells: list[tuple[str, str]], at: int, row: Line) -> None:
-    """Puts text over cells; a wide character takes the place of two."""
+    """Overwrites cells with text; a wide character takes two cells."""
     for text, style in row:
         for char in text:
             size = max(line_width(((char, ""),)), 1)
@@ -78,7 +80,7 @@ def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
 
 
 def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
-    """Columns of the lines between blocks of these widths."""
+    """Returns the positions of the dividers between blocks of these widths."""
     out: list[int] = []
     at = 0
     for width in widths[:-1]:
@@ -89,8 +91,7 @@ def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
 
 
 def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, above: Sequence[int] = ()) -> list[Line]:
-    """Blocks beside each other with their rule on top, exactly ``height`` rows; what is too much is left out and
-    counted in the last row."""
+    """Renders blocks side by side under their rule, in exactly ``height`` rows; the last row counts any overflow."""
     out = [rule(blocks, widths, above)]
     bodies = [clip_rows(block.rows, height - 1) for block in blocks]
     for index in range(height - 1):
@@ -108,7 +109,7 @@ def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, ab
 
 
 def clip_rows(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Block]:
-    """At most ``height`` rows; where some do not fit the last one says how many."""
+    """Returns at most ``height`` rows; on overflow the last row counts the omitted ones."""
     if len(rows) <= height:
         return rows
     if height < 1:

@@ -1,4 +1,4 @@
-"""Docker command lines as words: quoted for a shell, wrapped for a pane."""
+"""Formats Docker command lines: shell quoting, and wrapping for a pane."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from tui.text.span import Line
 
 
 def command_lines(command: str, cells: int, style: str = "muted") -> list[Line]:
-    """A command broken between its words at ``cells``; rows after the first stand two cells in.
+    """Wraps a command between arguments at ``cells``; continuation rows are indented by two.
 
-    An option stays with its value where that fits on a row.
+    An option stays with its value if both fit on a row.
     """
     rows: list[str] = []
     current = ""
@@ -35,7 +35,7 @@ def command_lines(command: str, cells: int, style: str = "muted") -> list[Line]:
 
 
 def _pieces(command: str) -> list[str]:
-    """Words of a quoted command line with options joined to their values; quotes are kept as written."""
+    """Splits a quoted command line into arguments, joining options to their values; quotes are preserved."""
     words: list[str] = []
     quote = ""
     for part in command.split(" "):
@@ -58,7 +58,7 @@ def _pieces(command: str) -> list[str]:
 
 
 def check_line(test: Sequence[str]) -> str:
-    """A health check's test without secrets: ``CMD`` words are quoted, a ``CMD-SHELL`` line is whole."""
+    """Formats a health check's test with secrets redacted: ``CMD`` arguments are quoted, ``CMD-SHELL`` is not."""
     kind, *words = test or ("",)
     if kind == "CMD":
         return quoting.join(redacted_arguments(words))

@@ -1,4 +1,4 @@
-"""The detail of a container: how it is, where, on which networks, with which mounts and limits."""
+"""Container details: state, node, networks, mounts and limits."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ def container_name(container: Container, snapshot: Snapshot) -> str:
     """Short name: ``webapp1.2`` for a task's container, else the container's own."""
     related = relations(snapshot)
     name = related.short_name(container.name, container.task_id)
-    task = related.task_of(container) if name == container.name else None  # it was renamed, or is no replica
+    task = related.task_of(container) if name == container.name else None  # renamed, or not a replica
     return related.task_name(task) if task is not None else name or container.id[:12]
 
 
 def is_past(container: Container, snapshot: Snapshot) -> bool:
-    """True for a container that ended and whose task is not meant to run any more."""
+    """True for a stopped container whose task's desired state is shutdown or remove."""
     task = relations(snapshot).task_of(container)
     if container.state == "running":
         return False
@@ -39,8 +39,10 @@ def is_past(container: Container, snapshot: Snapshot) -> bool:
 
 
 def container_status(container: Container, snapshot: Snapshot) -> tuple[str, str]:
-    """State word and what is written for it: ``up 9d`` needs the age put behind it by the caller. One that ended is
-    judged as its task is: a kill that nobody asked for is a failure."""
+    """Returns the state and its display text; the caller adds the uptime of a running container.
+
+    An exited container takes its task's outcome, so an unrequested kill counts as a failure.
+    """
     h = container_health(container)
     if container.state == "exited":
         code = container.exit_code
@@ -66,7 +68,7 @@ def container_state_line(container: Container, ctx: RenderContext) -> Line:
 def container_detail(
     container: Container, ctx: RenderContext, cells: int, extra: ContainerDetail | None = None, *, full: bool = False
 ) -> Detail:
-    """The description of a container. ``extra`` comes from inspecting it; ``full`` for its own page."""
+    """Describes a container. ``extra`` is its inspect result; ``full`` is for the describe page."""
     snapshot = ctx.snapshot
     sheet = Sheet(ctx, cells, full=full)
     _summary(sheet, container, extra)

@@ -1,4 +1,4 @@
-"""The describe page: one object of any kind, in words, with everything that is known of it."""
+"""The describe page: everything known about one object of any kind."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tui.details.storage import data_detail, image_detail, volume_detail
 from tui.details.task import task_detail
 from tui.tables.spec import Detail, RenderContext
 
-#: Lines longer than this are hard to read; a wider page leaves the rest blank.
+#: Maximum text width; longer lines are hard to read.
 MAX_TEXT_WIDTH = 110
 
 
@@ -35,9 +35,9 @@ _DETAILS: dict[Kind, Callable[..., Detail]] = {
 
 
 def describe(key: Key, ctx: RenderContext, width: int, extra: ContainerDetail | None = None) -> Detail | None:
-    """The whole description of an object at a width in cells; ``None`` where it is not (or no longer) known.
+    """Returns an object's full description at ``width`` cells, or ``None`` if it is not in the snapshot.
 
-    ``extra`` is what inspecting a container told (``backends.wire.container_detail``).
+    ``extra`` is a container's inspect result (``backends.wire.container_detail``).
     """
     obj, cells = get(ctx.snapshot, key), min(width, MAX_TEXT_WIDTH)
     if isinstance(obj, Container):

@@ -1,4 +1,4 @@
-"""Errors of tasks, whole, each text once: what the lists and details of services, tasks and nodes share."""
+"""Deduplicated task errors, shared by the service, task and node lists and details."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from tui.tables.spec import RenderContext
 from tui.text.ago import clock
 from tui.text.span import Line, line
 
-#: IDs that make equal errors differ.
+#: IDs that would make otherwise identical errors differ.
 _IDS = re.compile(r"\b[0-9a-f]{12,}\b")
 
 #: Distinct errors shown in a pane; the describe page shows all.
 _MAX_ERRORS = 3
-#: Last lines of a log that are read of a failed task, and shown in a pane.
+#: Log lines fetched for a failed task, and how many of them a pane shows.
 LOG_LINES, _LOG_ROWS = 20, 6
 
 
@@ -32,7 +32,7 @@ class LastLogLines(Struct, frozen=True):
 
 
 def error_text(task: Task) -> str:
-    """The engine's whole text; where there is none but an exit code, that."""
+    """Returns the engine's full error text, falling back to the exit code."""
     if task.error:
         return task.error
     if task.failed and task.message:
@@ -41,18 +41,20 @@ def error_text(task: Task) -> str:
 
 
 def fingerprint(text: str) -> str:
-    """The text without IDs, by which equal errors are recognised."""
+    """Returns the text with IDs masked, for grouping identical errors."""
     return _IDS.sub("#", text.strip())
 
 
 def state_time(task: Task) -> float:
-    """Time at which a task entered its state; 0 where it is not known."""
+    """Returns when a task entered its state, or 0 if unknown."""
     return task.since or task.updated or task.created or 0.0
 
 
 def error_block(sheet: Sheet, tasks: Sequence[Task], title: str = "Last errors", *, on_node: bool = False) -> None:
-    """``Last errors``: newest first, each text once and whole, equal ones counted. ``on_node`` says that they are
-    one node's tasks, of many services: their names are told then, not slot and node."""
+    """Adds the ``Last errors`` section: newest first, with identical errors grouped and counted.
+
+    ``on_node`` is for the tasks of one node; they are labelled by task name instead of slot and node.
+    """
     errored = sorted((t for t in tasks if error_text(t)), key=state_time, reverse=True)
     if not errored:
         return
@@ -92,15 +94,14 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
 
 
 def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
-    """The task of which the last words are told where a task or service is described: the newest that failed and had a
-    container."""
+    """Returns the task whose last log lines a description shows: the newest failed task that had a container."""
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()
     return max((t for t in tasks if t.failed and t.container_id), key=state_time, default=None)
 
 
 def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) -> None:
-    """``Last log lines`` of the newest of some tasks whose log was read; ``whole`` leaves none out."""
+    """Adds ``Last log lines`` for the newest task whose log was fetched; ``whole`` shows all lines."""
     logs = sheet.ctx.last_logs
     read = (task for task in tasks if task.id in logs)
     task = max(read, key=lambda one: (not logs[one.id].loading, state_time(one)), default=None)
@@ -115,6 +116,6 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) 
 
 
 def last_log_rows(task: Task, ctx: RenderContext, cells: int) -> list[Line]:
-    """The last two for a compact detail: they tell more than what we make of the error."""
+    """Returns the last two log lines for a compact detail; they are more useful than an explanation of the error."""
     lines = ctx.last_logs[task.id].lines[-2:] if task.id in ctx.last_logs else ()
     return [one_row("" if at else "log", text, cells=cells) for at, text in enumerate(lines)]

@@ -1,4 +1,4 @@
-"""An event on one row, for strips and for the list, and its object."""
+"""Formats an event as one row, for event strips and the event list, and finds its object."""
 
 from __future__ import annotations
 
@@ -12,28 +12,28 @@ from tui.text.ago import clock, duration
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line, line
 
-#: Actions of engines that end something; everyday, but worth the ring.
+#: Routine engine actions that end something; they get the "ended" symbol.
 _ENDS = frozenset(
     {"die", "stop", "kill", "destroy", "remove", "delete", "disconnect", "unmount", "untag", "prune"}
     | {"shutdown", "complete"}
 )
 _SHORT = {"health_status": "health", "updatestate": "update"}
-#: Events that are looked through for those of a strip.
+#: Maximum number of events scanned to fill a strip.
 _LOOK_BACK = 1000
 _SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
 
-#: Seconds by which a clock may be off without a word.
+#: Clock skew in seconds that is tolerated without a warning.
 MAX_CLOCK_SKEW = 2.0
 
 #: Columns of a strip by its width: time, node, type, object, action.
 _WIDE, _MIDDLE, _NARROW = (8, 10, 9, 20, 13), (8, 9, 0, 19, 12), (8, 0, 0, 19, 12)
 
-#: Kinds of objects that engines tell events of, by their type there.
+#: Object kinds by the engine's event type.
 _KINDS = {kind.value: kind for kind in Kind if kind not in (Kind.STACK, Kind.PROJECT, Kind.SWARM, Kind.ENGINE)}
 
 
 def event_key(event: Event) -> Key | None:
-    """The object an event is about; ``None`` for marks and what is no object of ours."""
+    """Returns the key of an event's object, or ``None`` for markers and unsupported types."""
     kind = _KINDS.get(event.type)
     if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
         return None
@@ -43,7 +43,7 @@ def event_key(event: Event) -> Key | None:
 
 
 def event_object(event: Event) -> str:
-    """Its name, short: of a task's container ``webapp1.2.k2v9`` (four letters of the task)."""
+    """Returns the object's short name; a task's container keeps four characters of the task ID: ``webapp1.2.k2v9``."""
     name = event.name or event.id[:12]
     task = event.attributes.get("com.docker.swarm.task.id", "")
     if task and name.endswith(f".{task}"):
@@ -52,7 +52,7 @@ def event_object(event: Event) -> str:
 
 
 def event_action(event: Event) -> Line:
-    """``✗ failed``: the action in a word, with the symbol of how grave it is."""
+    """Formats the action with its severity symbol: ``✗ failed``."""
     action, _, _ = event.action.partition(":")
     action = _SHORT.get(action, action)
     if event.source is EventSource.GAP:
@@ -65,7 +65,7 @@ def event_action(event: Event) -> Line:
 
 
 def event_time(event: Event, ctx: RenderContext, fine: bool = False) -> Line:
-    """``14:32:07`` by our clock; ``fine`` adds the milliseconds, faint. Events of other days say the day instead."""
+    """Formats the time by the local clock, or the date for other days; ``fine`` adds milliseconds."""
     text = clock(event.at, ctx.now)
     if fine and ":" in text[:3] and len(text) == 8:
         return line((text, "muted"), (f".{int(event.at * 1000) % 1000:03d}", "faint"))
@@ -73,14 +73,14 @@ def event_time(event: Event, ctx: RenderContext, fine: bool = False) -> Line:
 
 
 def format_clock_skew(ahead: float) -> str:
-    """``37 s ahead``, ``1 h 2 min behind``; empty for what is no more than clocks usually differ."""
+    """Returns ``37 s ahead`` or ``1 h 2 min behind``; empty for normal skew."""
     if abs(ahead) <= MAX_CLOCK_SKEW:
         return ""
     return f"{duration(round(abs(ahead)))} {'ahead' if ahead > 0 else 'behind'}"
 
 
 def event_node(event: Event, snapshot: Snapshot) -> str:
-    """Name of the node whose engine told it."""
+    """Returns the name of the node whose engine reported the event."""
     return snapshot.node_name(event.node_id) if event.node_id else ""
 
 
@@ -90,9 +90,11 @@ def _is_noise(event: Event) -> bool:
 
 
 def newest(log: EventLog, count: int) -> list[Event]:
-    """The newest ``count`` events for a strip, newest first. What would hide all others is left out: commands that
-    ran in containers (each health check is three such events), and nodes written down again without a change that
-    is told. The list of events has them."""
+    """Returns the newest ``count`` events for a strip, newest first.
+
+    Skips noise that would crowd out the rest: exec events (three per health check) and node updates without a visible
+    change. The event list still shows them.
+    """
     window = 4 * count
     while True:
         candidates = (event for event in reversed(log.tail(window)) if not _is_noise(event))
@@ -134,7 +136,7 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
 
 
 def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:
-    """A gap, or the stream's end or return, as a dashed rule with its text."""
+    """Renders a gap, or a stream disconnect or reconnect, as a dashed rule with text."""
     gap = event.source is EventSource.GAP
     head = f" {sym('look')} {'gap' if gap else event.action or 'stream'} "
     text = line((head, "warn" if gap or event.severity in ("warn", "err") else "muted"), (event.text, ""), " ")

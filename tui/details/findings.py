@@ -1,4 +1,4 @@
-"""The list of findings: worst first, each with its whole error and the keys that help."""
+"""The findings list: worst first, each with its full error and suggested keys."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ from tui.text.clean import clean
 from tui.text.fit import width, words_within, wrap, wrap_line
 from tui.text.span import Line, Span
 
-#: Cells that a pane has beside the lines below a row, and beside those below the open row of a narrow pane.
+#: Cells of padding around the lines below a row: in a normal pane, and for the expanded row of a narrow pane.
 _MARGINS, _MARGINS_OPENED = 10, 6
-#: Cells that WHAT has at least in a narrow pane, where it outranks SINCE and KIND.
+#: Minimum width of WHAT in a narrow pane, where it takes priority over SINCE and KIND.
 _WHAT = 45
 
 
 class FindingRow(Value, frozen=True, kw_only=True):
-    """Finding with its place in the list."""
+    """A finding and its position in the list."""
 
     key: Key
-    """Its object's, unless another finding has that already."""
+    """The key of the finding's object, unless another finding already uses it."""
     position: int
     finding: Finding
 
@@ -62,7 +62,7 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
 
 
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """The rest of a sentence that did not fit, the whole error, and the ways to go on."""
+    """Returns the lines below a row: the rest of a truncated message, the full error, and suggestions."""
     f = row.finding
     # Room that the other columns leave for WHAT.
     rest = _rest(f.message, cells + _MARGINS - 4 - (10 + 8 + 17 + 11 + 4 * 2))
@@ -77,8 +77,10 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
 
 
 def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """In a narrow pane: the rest of the sentence and the error. More findings in sight tell more than keys, which
-    the footer has too."""
+    """Returns the rest of the message and the error, for a narrow pane.
+
+    Key hints are omitted to fit more findings; the footer has them too.
+    """
     f = row.finding
     room = cells + _MARGINS_OPENED - 4
     with_since = room - (10 + 17 + 11 + 3 * 2)
@@ -87,7 +89,7 @@ def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]
 
 
 def _rest(message: str, column_width: int) -> str:
-    """The rest of a sentence that the column cuts off; empty where it shows all."""
+    """Returns the part of a message that the column cuts off, if any."""
     text = clean(message)
     return "" if width(text) <= column_width else text[len(words_within(text, column_width - 1)) :].lstrip()
 
@@ -101,7 +103,7 @@ def _labelled(label: str, row: Line, cells: int) -> list[Line]:
 
 
 def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
-    """``l logs   enter tasks   docker service rollback shop_worker``: keys that help, and lines to type."""
+    """Formats suggested keys and commands: ``l logs   enter tasks   docker service rollback shop_worker``."""
     opens = {Kind.SERVICE: "tasks", Kind.NODE: "tasks", Kind.NETWORK: "endpoints"}.get(finding.kind, "describe")
     keys = {
         "logs": ("l", "logs"),
@@ -126,7 +128,7 @@ def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
 
 
 def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
-    """The detail of the object it is about."""
+    """Returns the detail of the finding's object."""
     snapshot, key = ctx.snapshot, row.finding.key
     service: Service | None = snapshot.services.get(key.id)
     if service is not None:
@@ -142,7 +144,7 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
-    """Text while tasks are still to be read, and for a worker: it cannot tell how the other nodes are."""
+    """Returns the empty-state text while tasks are loading, or on a worker, which cannot see other nodes."""
     snapshot = ctx.snapshot
     pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))
     if any(

@@ -1,4 +1,4 @@
-"""The page ``:info``: engine and swarm, unusual settings first. Pure."""
+"""The ``:info`` page: engine and swarm, unusual settings first."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.text.ago import duration, number, plural, size
 from tui.text.fit import fit, width, wrap_line
 from tui.text.span import BLANK, Line, line
 
-#: From these widths on facts stand in three and two columns.
+#: Minimum widths for the three- and two-column layouts.
 THREE_COLUMN_WIDTH, TWO_COLUMN_WIDTH = 150, 100
 
 

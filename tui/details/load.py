@@ -1,4 +1,4 @@
-"""CPU, memory, network and disk in words and graphs."""
+"""Formats CPU, memory, network and disk usage as text and graphs."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from tui.tables.spec import RenderContext
 from tui.text.ago import plural, size, span
 from tui.text.span import Line, line
 
-#: Why network figures of containers are not known.
+#: Why network metrics of containers are unavailable.
 HIDDEN = "/proc there is mounted with hidepid, and only root sees them"
-#: Cells of a graph beside its figures, at most, and of those of replicas.
+#: Maximum width of a metric's graph, and the width of a replica's graph, in cells.
 _GRAPH, _SMALL = 60, 12
-#: A replica is the odd one out with so many times the CPU of the middle one, and so many percent above it.
+#: A replica is an outlier if its CPU exceeds the median by this factor and by this many percentage points.
 _OUTLIER_FACTOR, _OUTLIER_MARGIN = 3.0, 5.0
-#: Replicas that are shown side by side, the busiest first.
+#: Maximum number of replicas compared; the busiest are shown.
 _REPLICAS = 12
 
 
@@ -32,7 +32,7 @@ def percent(value: float) -> str:
 
 
 def rate(value: float) -> str:
-    """Bytes a second: ``4.6 MB/s``, ``310 kB/s``, ``0``; ``?`` where it is not known."""
+    """Formats bytes per second: ``4.6 MB/s``, ``310 kB/s``, ``0``; ``?`` if unknown."""
     if value < 0:
         return "?"
     if value < 1:
@@ -45,12 +45,12 @@ def rate(value: float) -> str:
 
 
 def cpu_line(load: Load) -> Line:
-    """``▲ 98 %``: the sign where it nears its limit, or had to wait for it."""
+    """Formats CPU usage, with a warning symbol near the limit or when throttled: ``▲ 98 %``."""
     return metric_line(_partial_prefix(load) + percent(load.cpu), load.cpu_pressure, load.cpu < 0.05)
 
 
 def memory_line(load: Load) -> Line:
-    """``▲ 262 MiB``: the sign where it nears its limit."""
+    """Formats memory usage, with a warning symbol near the limit: ``▲ 262 MiB``."""
     return metric_line(_partial_prefix(load) + size(load.memory), load.memory_pressure)
 
 
@@ -59,17 +59,17 @@ def _partial_prefix(load: Load) -> str:
 
 
 def rate_line(value: float) -> Line:
-    """A rate; nothing that moves is quiet."""
+    """Formats a rate; zero is muted."""
     return ((rate(value), "muted" if value < 1 else ""),)
 
 
 def metric_line(text: str, near_limit: bool, quiet: bool = False) -> Line:
-    """A figure, with a sign where it is short of room."""
+    """Styles a metric, with a warning symbol if it is near its limit."""
     return ((f"{sym('look')} ", "warn"), (text, "warn bold")) if near_limit else ((text, "muted" if quiet else ""),)
 
 
 def load_block(sheet: Sheet, key: Key) -> None:
-    """The load of an object now and in the last minutes; nothing where it is not read. Of a node its disk, too."""
+    """Adds an object's current and recent load, if collected; for a node also its disk usage."""
     ctx = sheet.ctx
     load, node = load_of(ctx.snapshot, key), _node(ctx, key)
     if load is None:
@@ -96,7 +96,7 @@ def load_block(sheet: Sheet, key: Key) -> None:
     if key.kind is Kind.NODE and node is not None and node.disk:
         sheet.fact("disk", line(*metric_line(size(node.disk_free), node.disk_pressure), f" of {size(node.disk)} free"))
     for name, metric in (("net in", "received"), ("net out", "sent"), ("disk read", "read"), ("written", "written")):
-        # Of a node only CPU and memory are remembered.
+        # Node history has only CPU and memory.
         values = [getattr(one, metric) for one in past] if key.kind is not Kind.NODE else ()
         if getattr(load, metric) >= 0:
             _series(sheet, name, values, rate_line(getattr(load, metric)))
@@ -104,7 +104,7 @@ def load_block(sheet: Sheet, key: Key) -> None:
 
 def _series(sheet: Sheet, name: str, values: Sequence[float], current: Line, top: float = 0.0) -> None:
     room = min(_GRAPH, sheet.cells - sheet.label - 24)
-    per_bar = -(-len(values) // max(1, room)) or 1  # so many steps share a bar, which is the highest of them
+    per_bar = -(-len(values) // max(1, room)) or 1  # samples per bar; a bar shows their maximum
     values = [max(values[max(0, end - per_bar) : end]) for end in range(len(values), 0, -per_bar)][::-1]
     graph = histogram(values, room, top=max(top, max(values, default=0))) if len(values) > 1 and room > 4 else ()
     sheet.fact(name, line(*graph[0], "  ") if graph else "", current)
@@ -117,20 +117,20 @@ def _node(ctx: RenderContext, key: Key) -> NodeLoad | None:
 
 
 def _service(ctx: RenderContext, key: Key) -> Service | None:
-    """The service that a container or task runs for: it says what was reserved."""
+    """Returns the service of a container or task, which defines its reservations."""
     snapshot = ctx.snapshot
     workload: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
     return snapshot.services.get(workload.service_id) if workload is not None else None
 
 
 def sampling_summary(node: NodeLoad) -> str:
-    """``every 2s, takes 0.4 % of a core``, with what reads it where that is not the usual program."""
+    """Returns ``every 2s, uses 0.4 % of a core``, naming the collector if it is a fallback."""
     by = {"awk": " by awk", "docker": " by docker's stats"}.get(node.by, "")
     return f"every {span(node.every)}{by}, takes {percent(node.cost)} of a core"
 
 
 def replicas_block(sheet: Sheet, key: Key) -> None:
-    """The replicas of a service side by side, of many the busiest; the odd one out is marked."""
+    """Adds a table comparing a service's busiest replicas, with outliers marked."""
     from tui.details.container import container_name
 
     ctx = sheet.ctx
@@ -160,7 +160,7 @@ def replicas_block(sheet: Sheet, key: Key) -> None:
 
 
 def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
-    """The load on one row, for small panes; empty where it is not read."""
+    """Formats the load as one row for small panes; empty if it is not collected."""
     load = load_of(ctx.snapshot, key)
     if load is None:
         return ()

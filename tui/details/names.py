@@ -1,4 +1,4 @@
-"""A name in words: what was asked and answered, the mend, and what is behind its address."""
+"""Details of a DNS name: queries and answers, the fix, and the targets behind its address."""
 
 from __future__ import annotations
 
@@ -24,18 +24,17 @@ SIGNS = {
     NameState.IDLE: ("ended", "muted"),
     NameState.OK: ("ok", "ok"),
 }
-#: Cells of the columns before those of the nodes, and of one of these.
+#: Width of the fixed columns, and of each per-node column, in cells.
 _FIXED_WIDTH, _NODE_WIDTH = 44, 12
 
 
 def state_symbol(state: NameState) -> Span:
-    """The sign of a row."""
     name, tone = SIGNS[state]
     return (sym(name), tone)
 
 
 def resolved_text(row: NameComparison) -> str:
-    """``10.0.11.3``, ``7 addresses``, ``no such name``."""
+    """Summarises the DNS answer: ``10.0.11.3``, ``7 addresses``, ``no such name``."""
     if not row.answers:
         return "not asked"
     first = row.answers[0]
@@ -45,7 +44,7 @@ def resolved_text(row: NameComparison) -> str:
 
 
 def expected_text(row: NameComparison, ctx: RenderContext) -> str:
-    """``the same``, ``10.0.10.5``, ``8 tasks, 1 is starting``, ``on shop_backend``."""
+    """Summarises what the swarm expects: ``matches``, ``10.0.10.5``, ``8 tasks, 1 changing``, ``on shop_backend``."""
     key, expected = row.entry.key, row.addresses
     if key is None:
         if ctx.snapshot.in_swarm and not ctx.snapshot.is_manager:
@@ -68,7 +67,7 @@ def expected_text(row: NameComparison, ctx: RenderContext) -> str:
 
 
 def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int) -> Detail:
-    """A row in words; ``c`` copies the mend."""
+    """Describes a row; ``c`` copies the fix."""
     sheet, fault, host = Sheet(ctx, cells), row.fault, row.entry.host
     if names.problem:
         sheet.text((f"{sym('look')} ", "warn"), f"Not asked: {names.problem}", hang=2)
@@ -112,7 +111,7 @@ def _resolver_note(servers: Sequence[str]) -> Span:
 
 
 def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Targets of a name, each with the nodes that have it in their list and reach it."""
+    """Renders the targets of a name, and for each node whether it lists and reaches them."""
     sheet, view = Sheet(ctx, cells), names.view
     for entry in balanced:
         all_tasks = {**entry.addresses.tasks, **entry.addresses.changing}
@@ -158,7 +157,7 @@ def _cell(state: str) -> Line:
 
 
 def _summary_cell(states: Sequence[str], nodes: Sequence[str]) -> Line:
-    """``✓ all 12 nodes``, ``✗ silent from worker-4``."""
+    """Summarises the states of all nodes: ``✓ all 12 nodes``, or the worst state and the nodes that see it."""
     nodes_by_state = defaultdict[str, list[str]](list)
     for state, node in zip(states, nodes, strict=True):
         nodes_by_state[state].append(node)
@@ -172,7 +171,7 @@ def _summary_cell(states: Sequence[str], nodes: Sequence[str]) -> Line:
 
 
 def sibling_rows(names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """What the other replicas were answered."""
+    """Renders the DNS answers that the other replicas received."""
     sheet, groups = Sheet(ctx, cells), defaultdict[tuple[str, str], list[str]](list)
     for sibling in names.siblings:
         difference = sibling.problem or (f"other answers for {listing(sibling.differs)}" if sibling.differs else "")

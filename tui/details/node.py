@@ -48,7 +48,7 @@ def role_line(node: Node) -> Line:
 
 
 def running_on(node_id: str, snapshot: Snapshot) -> tuple[Task, ...]:
-    """Tasks of a node that are meant to be there and are not over."""
+    """Returns a node's unfinished tasks that are not being shut down."""
     tasks = relations(snapshot).tasks_on(node_id)
     return tuple(t for t in tasks if not t.is_over and t.desired_state not in ("shutdown", "remove"))
 
@@ -59,7 +59,7 @@ def tasks_known(snapshot: Snapshot) -> bool:
 
 
 def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a node at a width; ``full`` for its own page."""
+    """Describes a node; ``full`` is for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     h = node_health(node)
     since = f", for {duration(ctx.now - node.created)}" if node.created is not None and h.word == "ready" else ""
@@ -93,7 +93,7 @@ def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = Fals
 
 
 def _clock(node: Node, ctx: RenderContext) -> Line:
-    """``37 s ahead; its events are put in order by that``; empty where it is right or not known."""
+    """Describes the node's clock skew; empty if it is negligible or unknown."""
     clock = ctx.snapshot.clocks.get(node.id)
     skew = format_clock_skew(clock.significant) if clock is not None else ""
     return line((skew, "warn"), "; its events are corrected by that") if skew else ()

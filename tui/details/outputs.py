@@ -1,4 +1,4 @@
-"""Output of one command from several places: equal output folded, different output side by side, line by line."""
+"""Compares the output of one command from several targets: equal output is grouped, the rest shown side by side."""
 
 from __future__ import annotations
 
@@ -14,23 +14,23 @@ from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, wrap
 from tui.text.span import BLANK, Line, line
 
-#: Cells that a column needs at least.
+#: Minimum column width in cells.
 MIN_COLUMN_WIDTH = 36
-#: Lines of an answer that are matched with those of others; more would take too long.
+#: Maximum number of lines compared per output; diffing more would be too slow.
 MAX_LINES = 2000
-#: The first answer that most gave is ``A``.
+#: Group labels; the most common output is ``A``.
 NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 
 @dataclass(frozen=True, slots=True)
 class ComparedLine:
-    """The same line in each column; ``None`` where an answer lacks it."""
+    """One line across all columns; ``None`` where an output lacks it."""
 
     texts: tuple[str | None, ...]
 
     @property
     def differs(self) -> bool:
-        """True unless all answers agree."""
+        """True unless the line is the same in all outputs."""
         return len(set(self.texts)) > 1
 
 
@@ -40,7 +40,7 @@ def group_label(number: int) -> str:
 
 
 def output_lines(result: ExecResult) -> list[str]:
-    """The lines of an answer, stdout before stderr; cleaned, since they are from outside."""
+    """Returns stdout, then stderr, as sanitised lines: the text is untrusted."""
     rows = [clean(text) for text in result.stdout.decode("utf-8", "replace").splitlines()]
     rows += [f"2> {clean(text)}" for text in result.stderr.decode("utf-8", "replace").splitlines()]
     if result.problem:
@@ -49,8 +49,7 @@ def output_lines(result: ExecResult) -> list[str]:
 
 
 def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
-    """Lines of all columns in rows, matched with the first column as ``diff`` does: one line more does not shift
-    the rest. Pure."""
+    """Aligns each column with the first as ``diff`` does, so that an extra line does not shift the rest."""
     if not columns:
         return []
     first = list(columns[0])
@@ -80,13 +79,15 @@ def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
 
 
 def executed_results(results: Sequence[ExecResult]) -> list[ExecResult]:
-    """Results of the commands that ran: a node that was not asked is no different answer."""
+    """Returns the results of commands that ran; an unreachable node does not count as different output."""
     return [result for result in results if result.code is not None or result.stdout or result.stderr]
 
 
 def output_rows(results: Sequence[ExecResult], cells: int, *, differing: bool) -> list[Line]:
-    """All answers at a width, as many side by side as fit, each compared with ``A``; then a table of who gave which.
-    ``differing`` leaves out lines that all share."""
+    """Renders the outputs side by side, each compared with ``A``, then a table of the result per target.
+
+    ``differing`` hides the lines that all outputs share.
+    """
     groups = grouped(executed_results(results))
     if not groups:
         return _table(results, groups, cells)

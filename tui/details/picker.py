@@ -1,4 +1,4 @@
-"""The rows of the box in which a replica is chosen."""
+"""Renders the rows of the replica picker dialog."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, c
 
 
 def tinted(row: Line, cells: int, selected: bool) -> Line:
-    """A row over its whole width, in the tint of the cursor where it is there."""
+    """Pads a row to the full width, highlighted if selected."""
     padded = fit(row, cells)
     return tuple((text, f"{style} on_sel".strip()) for text, style in padded) if selected else padded
 
 
 def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:
-    """Health where there is a check, else what the managers say of the task."""
+    """Returns the health status if there is a health check, otherwise the task's state."""
     if replica.health:
         return state(replica.health)
     related = relations(ctx.snapshot)
@@ -56,7 +56,7 @@ def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:
 
 
 def equivalent_command_rows(replica: ExecTarget, ctx: RenderContext, cells: int) -> list[Line]:
-    """The line that opens the same shell by hand."""
+    """Renders the command that opens the same shell manually."""
     reach = ctx.reach.get(replica.node_id)
     target = reach.link.target if reach is not None and reach.link is not None else None
     container = ctx.snapshot.containers.get(replica.key.id)

@@ -1,4 +1,4 @@
-"""A plan as lines: summary, warnings, changed values, moving tasks, quorum, facts and the equal command."""
+"""Renders a plan: summary, warnings, changed values, rescheduled tasks, quorum, facts and the equivalent command."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ from tui.look.symbols import sym
 from tui.text.fit import cut_line, line_width, wrap
 from tui.text.span import BLANK, Line, line
 
-#: Rows of moving services, and of changed values, that are shown at most.
+#: Maximum rows of rescheduled services, and of changed values.
 MAX_ROWS = 8
-#: Cells from the start of a word to its text.
+#: Width of the label column, in cells.
 LABEL_WIDTH = 12
 #: Minimum width for tables with all of their columns.
 FULL_TABLE_WIDTH = 90
 
 
 def plan_rows(plan: Plan, cells: int) -> list[Line]:
-    """All of it but what is typed and pressed."""
+    """Renders the whole plan, except for the input field and buttons."""
     return [
         BLANK,
         *_summary(plan, cells),
@@ -59,7 +59,6 @@ def _summary(plan: Plan, cells: int) -> list[Line]:
 
 
 def _errors(plan: Plan, cells: int) -> list[Line]:
-    """Errors of the plan."""
     mark = (f"{sym('fail')} ", "err")
     return [
         row for finding in plan.errors for row in hanging_rows(mark, format_diagnostic(finding), cells, "err", limit=3)
@@ -67,7 +66,7 @@ def _errors(plan: Plan, cells: int) -> list[Line]:
 
 
 def _notes(plan: Plan, cells: int) -> list[Line]:
-    """Notes that are no warnings."""
+    """Renders findings of severity NOTE."""
     notes = [format_diagnostic(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
     return [((row, "muted"),) for text in notes for row in wrap(text, cells, limit=2)]
 
@@ -81,7 +80,7 @@ def _warnings(texts: Sequence[str], cells: int) -> list[Line]:
 
 
 def section(title: str, right: str, cells: int) -> list[Line]:
-    """``── Moving tasks ────── a forecast: the scheduler decides ──``, below a blank row."""
+    """Returns a blank row and a section rule: ``── Rescheduled tasks ────── estimate: the scheduler decides ──``."""
     left = f"── {title} "
     tail = f" {right} ──" if right and len(left) + len(right) + 6 < cells else ""
     thin = "─" * max(0, cells - line_width(((left, ""),)) - line_width(((tail, ""),)))
@@ -117,10 +116,10 @@ _Row = tuple[tuple[str | Line, ...], str]
 
 
 def _value_row(value: ChangedValue, indent: str, remark: Line, cells: int) -> _Row:
-    """Values too long for their column get a line of their own, cut down to the part that differs."""
+    """Builds the row of a changed value; long values get their own line, trimmed to the part that differs."""
     what, before, after = value.what, value.before or "none", value.after or "none"
     member = value.before or value.after
-    if not (value.before and value.after) and member and what.endswith(f" {member}"):  # a constraint, for one
+    if not (value.before and value.after) and member and what.endswith(f" {member}"):  # e.g. a constraint
         what = what.removesuffix(f" {member}")
     text = image_change(before, after) if what == "image" and value.before and value.after else f"{before} → {after}"
     if len(text) <= cells // 3:
@@ -140,7 +139,7 @@ def _value_grid(heads: Sequence[str], rows: Sequence[_Row], cells: int) -> list[
 
 
 def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
-    """Each anonymous volume that goes."""
+    """Lists the anonymous volumes that will be deleted."""
     if not volumes:
         return []
     rows: list[tuple[str | Line, ...]] = [
@@ -151,7 +150,7 @@ def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
     return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr"), *_more(len(volumes))]
 
 
-#: Mark and tone of what happens to a service.
+#: Symbol and tone for each planned service outcome.
 _FATES = {
     DeployAction.REMOVED: ("-", "err"),
     DeployAction.CHANGED: ("±", "warn"),
@@ -218,7 +217,6 @@ def _note(moved: DisplacedTasks) -> Line:
 
 
 def _alternatives(plan: Plan, cells: int) -> list[Line]:
-    """Safe alternatives."""
     if plan.refusal is None or not plan.refusal.alternatives:
         return []
     out = section("Safe alternatives", "", cells)
@@ -232,7 +230,7 @@ def _fact(label: str, text: str, cells: int) -> list[Line]:
 
 
 def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
-    """Requests made and to be sent, bodies as JSON without their secrets."""
+    """Lists the requests already made and those to be sent, with JSON bodies redacted."""
     reads = [step for step in steps if step.reads]
     writes = [step for step in steps if not step.reads]
     out: list[Line] = []

@@ -14,7 +14,7 @@ from tui.text.span import Line, line
 
 
 def project_state_counts(project: Project, ctx: RenderContext) -> Mapping[str, int]:
-    """Number of its containers by state."""
+    """Counts the project's containers by state."""
     return Counter(container_status(one, ctx.snapshot)[0] for one in project.containers)
 
 
@@ -24,7 +24,7 @@ def project_state_line(project: Project, ctx: RenderContext) -> Line:
 
 
 def project_detail(project: Project, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a compose project at a width; ``full`` for its own page."""
+    """Describes a Compose project; ``full`` is for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", project_state_line(project, ctx))
     sheet.fact("containers", f"{project.running} of {len(project.containers)} running")

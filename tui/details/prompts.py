@@ -1,4 +1,4 @@
-"""Effects of a value while it is typed: room for more tasks, tasks that stop, images to choose from. Pure."""
+"""Live previews for a value being typed: capacity for more tasks, tasks that would stop, images to choose from."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from tui.text.span import Line, Span, line
 
 #: Cells from the start of a label to its value.
 LABEL = 10
-#: Rows of a sentence at most.
+#: Maximum rows per message.
 _ROWS = 2
 
 
 def labelled(label: str, *value: str | Span | Line) -> Line:
-    """``room      6 nodes``."""
+    """Returns ``capacity  6 nodes``."""
     return line((f"{label:<{LABEL}}", "muted"), *value)
 
 
@@ -36,7 +36,7 @@ def effect(current: int, desired: int) -> str:
 
 
 def scale_rows(service: Service, desired: int, ctx: RenderContext, cells: int) -> list[Line]:
-    """Rows below the number: room for more tasks, or the tasks that may stop."""
+    """Renders the rows below the replica count: capacity for more tasks, or the tasks that may stop."""
     current = service.replicas or 0
     if desired < current:
         rows = wrap(_stopping(service, desired, ctx.snapshot), max(20, cells - LABEL), limit=_ROWS)
@@ -91,11 +91,11 @@ def _warning_rows(text: str, cells: int) -> list[Line]:
 
 @dataclass(frozen=True, slots=True)
 class Tag:
-    """An image that may be set."""
+    """A suggested image."""
 
     reference: str
     shown: str
-    """Without the repository where that is the one it has."""
+    """The reference, without the repository if that is unchanged."""
     description: str
 
 
@@ -122,7 +122,7 @@ def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderConte
 
 
 def _availability(images: Sequence[Image], ctx: RenderContext) -> str:
-    """``made 3 h ago, on this node``."""
+    """Returns ``created 3 h ago, on this node``."""
     snapshot = ctx.snapshot
     created = ago(max((i.created for i in images if i.created is not None), default=None), ctx.now)
     nodes = {image.node_id for image in images}
@@ -141,7 +141,7 @@ def rollout_estimate(service: Service) -> str:
     last = service.update
     took = ""
     if last is not None and last.state == "completed" and last.started is not None and last.completed is not None:
-        # The last rollout is the only measure there is.
+        # The last rollout is the only basis for an estimate.
         took = f", ~ {duration(max(1.0, last.completed - last.started))}"
     return f"{plural(count, 'task')} {verb}{steps}{took}"
 

@@ -1,6 +1,6 @@
-"""The engine's whole JSON of one object as YAML or JSON, with what a value means behind it in ``faint``.
+"""Renders an object's full engine JSON as YAML or JSON, with faint annotations after values.
 
-What is behind a value is ours and not the engine's: it is neither copied nor searched.
+Annotations are not part of the document, so they are neither copied nor searched.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ _ID = re.compile(r"^[a-z0-9]{25}$|^[0-9a-f]{64}$")
 
 @dataclass(frozen=True, slots=True)
 class RawDocument:
-    """A document as shown: its text for search and copy, and the same with meanings for the eye."""
+    """A document's plain text, for search and copy, and its annotated lines."""
 
     text: str
     lines: tuple[Line, ...]
 
 
 def _names(snapshot: Snapshot) -> dict[str, str]:
-    """Names behind the ids that stand in engine JSON."""
+    """Maps the IDs that appear in engine JSON to names."""
     names: dict[str, str] = {}
     for objects in (snapshot.nodes, snapshot.services, snapshot.networks, snapshot.configs, snapshot.secrets):
         for value in objects.values():
@@ -119,7 +119,7 @@ def as_json(document: Json) -> str:
 
 
 def render(document: Json, snapshot: Snapshot, now: float, *, form: str = "yaml") -> RawDocument:
-    """The whole document in ``form`` (``yaml`` or ``json``). Lines are as long as they are: the view scrolls."""
+    """Renders the document as ``yaml`` or ``json``. Lines are not wrapped; the view scrolls."""
     text = as_yaml(document) if form == "yaml" else as_json(document)
     names = _names(snapshot)
     return RawDocument(text, tuple(_row(row, names, now) for row in text.rstrip("\n").split("\n")))

@@ -38,7 +38,7 @@ _REPLICAS = 12
 
 
 def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a service at a width; ``full`` for its own page."""
+    """Describes a service; ``full`` is for the describe page."""
     h = services_health(ctx.snapshot, ctx.now).get(service.id)
     h = h or service_health(service, None, ctx.snapshot.nodes, ctx.now)
     sheet = Sheet(ctx, cells, full=full)
@@ -122,7 +122,7 @@ def _loading() -> Line:
 
 
 def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealth]:
-    """By slot; a global service's by the name of the node."""
+    """Sorts by slot, or by node name for a global service."""
 
     def sort_key(slot: SlotHealth) -> tuple[int, str, str]:
         node = snapshot.nodes.get(slot.node_id) if not slot.slot else None

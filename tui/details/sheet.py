@@ -1,4 +1,4 @@
-"""Builds a description: facts with labels, headed blocks, small grids; everything wrapped to a width in cells."""
+"""Builds descriptions from labelled facts, titled sections and small grids, wrapped to a width in cells."""
 
 from __future__ import annotations
 
@@ -17,15 +17,18 @@ from tui.text.span import BLANK, Line, Span, line
 
 #: Cells from the start of a label to its value.
 LABEL = 11
-#: No column of a grid is made narrower than this.
+#: Minimum width of a grid column.
 _MIN_COLUMN_WIDTH = 5
 
 
 class Sheet:
-    """Collects the rows of one description; blocks are parted by one blank row."""
+    """Collects the rows of one description; sections are separated by a blank row."""
 
     def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
-        """``full`` is the describe page: nothing is left out for brevity. ``label`` is the cells to the values."""
+        """``full`` is for the describe page, where nothing is abbreviated.
+
+        ``label`` is the width of the label column.
+        """
         self.ctx = ctx
         self.cells = max(cells, 20)
         self.full = full
@@ -34,11 +37,10 @@ class Sheet:
 
     @property
     def lines(self) -> tuple[Line, ...]:
-        """All rows so far."""
         return tuple(self.rows)
 
     def fact(self, label: str, *value: str | Span | Line) -> None:
-        """``label      value``, wrapped below the value. An empty value is left out."""
+        """Adds ``label      value``, wrapped in the value column. An empty value is skipped."""
         row = line(*value)
         if not line_width(row):
             return
@@ -48,7 +50,7 @@ class Sheet:
             self.rows.append((*fit(((head, "muted"),), self.label - 1), (" ", ""), *part))
 
     def head(self, title: str, right: str | Line = "") -> None:
-        """Starts a block. ``right`` stands at the end of the row, muted where it is a text."""
+        """Starts a section. ``right`` is right-aligned, and muted if it is a plain string."""
         self.gap()
         tail: Line = ((right, "muted"),) if isinstance(right, str) else right
         room = self.cells - line_width(tail) - (2 if line_width(tail) else 0)
@@ -62,25 +64,25 @@ class Sheet:
             self.rows.append(BLANK)
 
     def text(self, *parts: str | Span | Line, indent: int = 0, hang: int = 0) -> None:
-        """Running text; ``indent`` cells in, rows after the first ``hang`` more."""
+        """Adds wrapped text, indented by ``indent`` cells and by ``hang`` more after the first row."""
         pad: Line = ((" " * indent, ""),) if indent else ()
         for part in wrap_line(line(*parts), max(self.cells - indent, 8), indent=hang):
             self.rows.append((*pad, *part))
 
     def verbatim(self, text: str, style: str = "", indent: int = 0) -> None:
-        """Text of the engine, whole, its own line breaks kept."""
+        """Adds text from the engine in full, preserving its line breaks."""
         pad: Line = ((" " * indent, ""),) if indent else ()
         self.rows += [(*pad, (row, style)) for row in wrap(text, max(self.cells - indent, 8))]
 
     def grid(
         self, heads: Sequence[str], rows: Iterable[Sequence[Line | str]], aligns: str = "", cuts: str = ""
     ) -> None:
-        """A headed block in columns; the first head is the block's title."""
+        """Adds a section laid out in columns; the first heading is its title."""
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
     def more(self, count: int) -> None:
-        """``12 more``: rows left out of a list; nothing where there are none."""
+        """Adds ``12 more`` if rows were omitted from a list."""
         if count > 0:
             self.text((f"{count} more", "muted"))
 
@@ -94,7 +96,7 @@ class Sheet:
             self.fact("env" if index == 0 else "", (name + equals, "muted"), redacted_value(name, value))
 
     def pairs(self, label: str, values: Mapping[str, str]) -> None:
-        """Labels or options, one a row; without a label they start at the margin."""
+        """Adds labels or options, one per row; without ``label`` they start at the margin."""
         for index, (key, value) in enumerate(sorted(values.items())):
             value = redacted_value(key, value)
             if label:
@@ -103,7 +105,7 @@ class Sheet:
                 self.text((f"{key}=", "muted"), value, hang=2)
 
     def traffic(self, key: Key) -> None:
-        """Who calls an object and whom it calls, where somebody has looked at traffic."""
+        """Adds an object's inbound and outbound connections, if traffic has been sampled."""
         sample = self.ctx.traffic(key.kind is not Kind.SERVICE)
         if sample is not None:
             from tui.details.traffic import traffic_summary
@@ -111,7 +113,7 @@ class Sheet:
             traffic_summary(self, sample, key)
 
     def command(self, command: str) -> None:
-        """The equal command, last in every description."""
+        """Adds the equivalent command, which ends every description."""
         if not command:
             return
         self._command_head()
@@ -123,7 +125,7 @@ class Sheet:
         self.head("Equivalent command", () if self.full else key)
 
     def creation_command(self, key: Key, start: str) -> str:
-        """Adds and returns the command that recreates an object. Until that is read, only its ``start`` is shown."""
+        """Adds and returns the command that recreates an object. Only ``start`` is shown until it has loaded."""
         command, note = self.ctx.commands.get(key, ("", ""))
         hint = self.ctx.hint
         self._command_head()
@@ -140,8 +142,10 @@ class Sheet:
 def grid(
     heads: Sequence[str], rows: Iterable[Sequence[Line | str]], cells: int, aligns: str = "", cuts: str = ""
 ) -> list[Line]:
-    """Columns two apart within ``cells``: the first head bold, the others faint. Columns that do not fit become
-    narrower, the widest first; a last column that is flush right stands at the end."""
+    """Lays out columns two cells apart within ``cells``; the first heading is bold, the others faint.
+
+    If the columns do not fit, the widest shrinks first. A right-aligned last column is pushed to the edge.
+    """
     body = [[((cell, ""),) if isinstance(cell, str) else cell for cell in row] for row in rows]
     title: list[Line] = [((head, "strong bold" if index == 0 else "faint"),) for index, head in enumerate(heads)]
     table = [title, *body] if any(heads) else body
@@ -186,14 +190,14 @@ def spaced(*parts: str | Span | Line, gap: int = 3) -> Line:
 
 
 def hanging_rows(mark: Span, text: str, cells: int, style: str = "", *, limit: int = 0) -> list[Line]:
-    """Text wrapped behind a sign or word, which stands before its first row."""
+    """Wraps text with a hanging indent after a symbol or label."""
     pad: Span = (" " * text_width(mark[0]), "")
     rows = wrap(text, cells - len(pad[0]), limit=limit)
     return [(mark if number == 0 else pad, (row, style)) for number, row in enumerate(rows)]
 
 
 def labelled(label: str, value: str | Line) -> Line:
-    """``endpoint vip``: a muted word and its value."""
+    """Returns a muted label and its value: ``endpoint vip``."""
     return line((f"{label} ", "muted"), value)
 
 
@@ -204,7 +208,7 @@ def tally(counts: Mapping[str, int]) -> Line:
 
 
 def one_row(label: str, *value: str | Span | Line, cells: int, width: int = 10) -> Line:
-    """A fact of a compact detail: one row, cut at its end."""
+    """Returns a fact for a compact detail: one row, truncated at the end."""
     return cut_line((*fit(((label, "muted"),), max(width, len(label) + 1)), *line(*value)), cells)
 
 
@@ -214,8 +218,7 @@ def host(address: str) -> str:
 
 
 def abbreviate_addresses(addresses: Sequence[str]) -> list[str]:
-    """Addresses side by side: the first whole, of one that differs in its last part only that part: ``10.0.9.5``,
-    ``.6``."""
+    """Shortens each address that differs from the previous one only in its last part: ``10.0.9.5``, ``.6``."""
     out: list[str] = []
     before = ""
     for address in (host(a) for a in addresses):

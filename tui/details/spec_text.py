@@ -1,4 +1,4 @@
-"""Parts of a spec said in words: rollouts, restarts, limits, mounts, checks."""
+"""Formats parts of a service spec: update config, restart policy, limits, mounts, health checks."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tui.text.span import Line, line
 
 
 def format_update_config(config: RolloutConfig | None) -> str:
-    """``1 at a time, 10 s apart, pause on failure``; empty where the spec leaves it to the engine."""
+    """Returns ``1 at a time, 10 s apart, pause on failure``; empty if the spec uses the defaults."""
     if config is None:
         return ""
     parts = ["all at once" if not config.parallelism else f"{config.parallelism} at a time"]
@@ -35,7 +35,7 @@ def format_update_config(config: RolloutConfig | None) -> str:
 
 
 def format_restart_policy(policy: RestartPolicy, job: bool = False) -> str:
-    """``whenever it ends, after 5 s, no limit``."""
+    """Returns ``on any exit, after 5 s, no limit``."""
     if policy.condition == "none":
         return "never"
     when = "on failure" if policy.condition == "on-failure" or job else "whenever it ends"
@@ -51,7 +51,7 @@ def mode(service: Service) -> str:
 
 
 def limits(resources: Resources) -> Line:
-    """``0.50 cpu, 256 MiB   reserves 128 MiB``; empty without any."""
+    """Returns ``0.50 cpu, 256 MiB   reserved 128 MiB``; empty if nothing is set."""
     limit = format_resources(resources.limit_cpu, resources.limit_memory)
     if resources.limit_pids:
         limit = ", ".join(filter(None, (limit, f"{resources.limit_pids} processes")))
@@ -68,7 +68,7 @@ def format_resources(cpus: int, memory: int) -> str:
 
 
 def mount_line(mount: MountSpec | ContainerMount) -> Line:
-    """``volume loki-data → /loki   read only``."""
+    """Returns ``volume loki-data → /loki   read-only``."""
     if isinstance(mount, MountSpec):
         source, target = mount.source, mount.target
     else:
@@ -90,7 +90,7 @@ def capabilities(owner: ContainerDetail | Service) -> str:
 
 
 def format_healthcheck(healthcheck: Healthcheck | None) -> Line:
-    """``curl -f http://localhost   every 30 s``; says so where the service sets none."""
+    """Returns ``curl -f http://localhost   every 30 s``, or a note if the service defines no health check."""
     if healthcheck is None or not healthcheck.test:
         return line(("the image's, if it has one", "muted"))
     if healthcheck.test[0] == "NONE":

@@ -1,4 +1,4 @@
-"""Questions of SSH in words: passphrases, passwords, codes, host keys that are unknown or changed."""
+"""Renders SSH prompts: passphrases, passwords, one-time codes, and unknown or changed host keys."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ if TYPE_CHECKING:
     from backends.ssh.questions import Question
     from backends.ssh.report import Reach
 
-#: Cells from the start of a label to its value in a box.
+#: Width of the label column in a dialog, in cells.
 LABEL = 13
-#: Dots that stand for what is typed, however long it is.
+#: Number of dots shown for hidden input, regardless of its length.
 DOTS = 12
-#: OpenSSH's file of a host's own public key, by the algorithm (sshd_config(5), ``HostKey``).
+#: OpenSSH's public host key file per algorithm (sshd_config(5), ``HostKey``).
 _FILES = {
     "ssh-ed25519": "ssh_host_ed25519_key.pub",
     "ssh-rsa": "ssh_host_rsa_key.pub",
@@ -43,14 +43,14 @@ def compare_command(algorithm: str) -> str:
 
 
 def waiting_nodes(question: Question, ctx: RenderContext) -> list[Node]:
-    """The nodes that wait for an answer, by name."""
+    """Returns the nodes that are waiting on this prompt, sorted by name."""
     nodes = ctx.snapshot.nodes
     waiting = [nodes[i] for i, reach in ctx.reach.items() if i in nodes and question_of(reach, ctx) == question]
     return sorted(waiting, key=lambda node: node.name)
 
 
 def question_title(question: Question, ctx: RenderContext) -> str:
-    """``Passphrase of ~/.ssh/id_deploy``, ``Unknown host key of db-old``."""
+    """Returns a title such as ``Passphrase for ~/.ssh/id_deploy`` or ``Unknown host key for db-old``."""
     match question.kind:
         case "passphrase":
             return f"Passphrase of {short_path(question.what)}"
@@ -64,7 +64,7 @@ def question_title(question: Question, ctx: RenderContext) -> str:
 def secret_rows(
     question: Question, ctx: RenderContext, cells: int, edit: LineEdit, *, shown: bool, active: bool
 ) -> list[Line]:
-    """A question with an input line: who asks, the line, and how the answer is kept."""
+    """Renders a prompt for a secret: the host, the input line, and how long the answer is kept."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.gap()
     nodes = waiting_nodes(question, ctx)
@@ -108,7 +108,7 @@ def secret_rows(
 
 
 def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line:
-    """A line being typed on its own tint; hidden text is a fixed number of dots."""
+    """Renders an input line on a tinted background; hidden text is a fixed number of dots."""
     style = "strong on_fieldf" if active else "on_field"
     room = max(4, cells - 2)
     bar = (sym("cursor") if active else " ", f"accent {style.split()[-1]}")
@@ -125,7 +125,7 @@ def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line
 
 
 def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list[Line]:
-    """An unknown host key: its fingerprint, how to verify it, and the file that a yes writes to."""
+    """Renders an unknown host key: its fingerprint, how to verify it, and the file it is added to if trusted."""
     sheet = Sheet(ctx, cells, label=LABEL)
     nodes = waiting_nodes(question, ctx)
     sheet.rows.append(BLANK)
@@ -160,7 +160,7 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
 
 
 def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "strong bold") -> None:
-    """Never cut: where it does not fit beside its label it stands below it."""
+    """Adds a fingerprint, never truncated: it goes below its label if it does not fit next to it."""
     if len(fingerprint) <= sheet.cells - sheet.label:
         sheet.fact(label, (fingerprint, style))
         return
@@ -171,7 +171,7 @@ def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "stron
 
 
 def changed_key_rows(node: Node, reach: Reach, error: HostKeyChanged, ctx: RenderContext, cells: int) -> list[Line]:
-    """A changed host key: both keys, possible causes, clues, and the steps by hand."""
+    """Renders a changed host key: both keys, possible causes, clues and the manual steps."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
     sheet.text(
@@ -231,12 +231,12 @@ def forget_command(error: HostKeyChanged, name: str) -> str:
 
 
 def commands_to_copy(error: HostKeyChanged, name: str) -> str:
-    """Text that ``Copy the lines`` copies."""
+    """Returns the verify and remove commands, for the clipboard."""
     return f"{compare_command(error.algorithm)}\n{forget_command(error, name)}\n"
 
 
 def known_key_rows(node: Node, reach: Reach | None, ctx: RenderContext, cells: int) -> list[Line]:
-    """The host key of a node that is known, or why it is refused."""
+    """Renders a node's known host key, or why it was rejected."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
     report = reach.link if reach is not None else None

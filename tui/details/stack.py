@@ -18,7 +18,7 @@ from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import age, ago, plural
 from tui.text.span import Line, line
 
-#: Label by which ``docker stack deploy`` keeps the image of the file.
+#: Label in which ``docker stack deploy`` records the image from the Compose file.
 _IMAGE_LABEL = "com.docker.stack.image"
 
 
@@ -28,13 +28,13 @@ def stack_services(stack: Stack, snapshot: Snapshot) -> tuple[Service, ...]:
 
 
 def stack_state_counts(stack: Stack, ctx: RenderContext) -> Mapping[str, int]:
-    """Number of its services by state."""
+    """Counts the stack's services by state."""
     health = services_health(ctx.snapshot, ctx.now)
     return Counter(health[s.id].word for s in stack_services(stack, ctx.snapshot) if s.id in health)
 
 
 def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
-    """``✗ 1 failing  ◐ 1 updating``; ``● healthy`` where all is."""
+    """Returns ``✗ 1 failing  ◐ 1 updating``, or ``● healthy`` if all services are."""
     counts = stack_state_counts(stack, ctx)
     if not counts:
         return state("none", "no services")
@@ -46,14 +46,14 @@ def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
 
 
 def stack_tasks(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
-    """Running and wanted tasks of all its services."""
+    """Returns the running and desired task counts over all of the stack's services."""
     health = services_health(ctx.snapshot, ctx.now)
     healths = [health[s.id] for s in stack_services(stack, ctx.snapshot) if s.id in health]
     return sum(h.running for h in healths), sum(h.wanted for h in healths if h.word != "complete")
 
 
 def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a stack at a width; ``full`` for its own page."""
+    """Describes a stack; ``full`` is for the describe page."""
     snapshot = ctx.snapshot
     sheet = Sheet(ctx, cells, full=full)
     running, desired = stack_tasks(stack, ctx)

@@ -54,7 +54,7 @@ def _users(sheet: Sheet, key: Key) -> None:
 
 
 def _service_mount_line(key: Key, service_id: str, snapshot: Snapshot) -> Line:
-    """A service and where it finds the config or secret."""
+    """Returns a service's name and the path at which it mounts the config or secret."""
     service = snapshot.services[service_id]
     path = ""
     config, secret = snapshot.configs.get(key.id), snapshot.secrets.get(key.id)
@@ -81,7 +81,6 @@ def _common(key: Key, ctx: RenderContext, cells: int, *more: tuple[str, str]) ->
 
 
 def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a volume."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", used_line(volume.key, ctx.snapshot))
     _node(sheet, volume.node_id)
@@ -98,7 +97,6 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
 
 
 def image_detail(image: Image, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of an image."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", used_line(image.key, ctx.snapshot))
     _node(sheet, image.node_id)
@@ -120,7 +118,7 @@ def image_detail(image: Image, ctx: RenderContext, cells: int, *, full: bool = F
 
 
 def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a config or secret; what is in a secret stays in the swarm."""
+    """Describes a config or secret; a secret's data cannot be read."""
     sheet = Sheet(ctx, cells, full=full)
     changed = ago(item.updated, ctx.now) if item.updated and item.updated != item.created else ""
     sheet.fact("state", used_line(item.key, ctx.snapshot))
@@ -143,7 +141,7 @@ def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: 
 
 
 def content_rows(content: bytes) -> tuple[Line, ...]:
-    """The content of a config with numbered lines; of one that is no text only the size."""
+    """Renders a config's content with line numbers, or only its size if it is binary."""
     try:
         text = content.decode()
     except UnicodeDecodeError:

@@ -24,7 +24,7 @@ _PAST = 6
 
 
 def task_state(task: Task, ctx: RenderContext) -> str:
-    """State word of a task; during the restart delay it is ``waiting``."""
+    """Returns a task's display state; ``waiting`` during the restart delay."""
     if task.desired_state == "ready" and task.state in BEFORE_RUNNING:
         return "waiting"
     return task_word(task, ctx.snapshot.nodes.get(task.node_id))
@@ -47,8 +47,10 @@ def slot_mates(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
 
 
 def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
-    """Note on a task that does not run and has no error of its own: when it starts, which attempt
-    it is. ``told`` names the slot whose error is the same. Empty where there is nothing."""
+    """Returns a note on a task that is not running yet and has no error: when it starts and which attempt it is.
+
+    ``same_error_as`` names the slot that already shows the same error.
+    """
     if task.is_over or task.state == "running" or task.error:
         return ""
     before = [t for t in slot_mates(task, ctx.snapshot) if t.failed and ctx.now - state_time(t) <= 600]
@@ -75,7 +77,7 @@ def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
 
 
 def task_detail(task: Task, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a task at a width; ``full`` for its own page."""
+    """Describes a task; ``full`` is for the describe page."""
     name = relations(ctx.snapshot).task_name(task)
     sheet = Sheet(ctx, cells, full=full)
     node = ctx.snapshot.nodes.get(task.node_id)
@@ -113,7 +115,7 @@ def _since(task: Task, ctx: RenderContext) -> str:
 
 
 def exit_line(task: Task) -> Line:
-    """``126   command cannot be executed``; empty while it runs and where it ended well."""
+    """Returns ``126   command cannot be executed``; empty while the task has no exit code."""
     if task.exit_code is None or (not task.exit_code and not task.is_over) or not task.container_id:
         return ()
     return spaced(str(task.exit_code), (EXIT_MEANINGS.get(task.exit_code, ""), "muted"))
@@ -149,9 +151,9 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
         sheet.text(note(task, sheet.ctx))
 
 
-#: Seconds between the kernel's kill and the end of the task, at most.
+#: Maximum seconds between an OOM kill and the end of the task it is attributed to.
 _OOM_WINDOW = 30.0
-#: Part of an engine's error, and its explanation. Sources: runc's and the engine's own messages.
+#: Substrings of engine errors, with explanations. Sources: runc's and the engine's own messages.
 _EXPLANATIONS: tuple[tuple[str, str], ...] = (
     ("permission denied: unknown", "The command exists in the image but is not executable."),
     ("no such file or directory: unknown", "The command does not exist in the image."),
@@ -173,7 +175,7 @@ _EXPLANATIONS: tuple[tuple[str, str], ...] = (
 
 
 def explain_failure(task: Task, snapshot: Snapshot) -> str:
-    """Explanation of a failure, as ``meaning``; the kernel's own word comes first."""
+    """Like ``explain_error``, but a recorded OOM kill takes precedence."""
     killed = snapshot.killed.get(task.service_id, 0.0)
     if task.exit_code == 137 and abs(killed - state_time(task)) < _OOM_WINDOW:
         return "The kernel killed it: it needed more memory than its limit."
@@ -181,7 +183,7 @@ def explain_failure(task: Task, snapshot: Snapshot) -> str:
 
 
 def explain_error(text: str, exit_code: int | None) -> str:
-    """Explanation of an error in a sentence; empty where there is none."""
+    """Returns a one-sentence explanation of an error, or an empty string."""
     for fragment, explanation in _EXPLANATIONS:
         if fragment in text:
             if exit_code == 137:
@@ -191,7 +193,7 @@ def explain_error(text: str, exit_code: int | None) -> str:
 
 
 def previous_image_note(task: Task, ctx: RenderContext) -> str:
-    """``Slot 1 still runs shop/worker:1.9.``: a sister task that runs another image; empty where none does."""
+    """Names a sibling task that runs another image, if any: ``Slot 1 still runs shop/worker:1.9.``"""
     for other in relations(ctx.snapshot).tasks_of(task.service_id):
         if other.state == "running" and other.image != task.image and other.image:
             where = f"Slot {other.slot}" if other.slot else "Another node"

@@ -1,4 +1,4 @@
-"""A trace as lines: the verdict and its mend, the way as a drawing, every hop with its evidence. Pure."""
+"""Renders a trace report: the verdict and its fix, a diagram of the path, and each hop with its evidence."""
 
 from __future__ import annotations
 
@@ -18,14 +18,13 @@ _VERDICTS = {
     TraceVerdict.BLOCKED: ("fail", "err", "cannot reach"),
     TraceVerdict.UNKNOWN: ("unknown", "warn", "not known"),
 }
-#: Cells of the labels above the way.
+#: Width of the label column, in cells.
 _LABEL = 8
-#: Other ways that are listed.
+#: Maximum number of other paths listed.
 _MAX_OTHER_PATHS = 12
 
 
 def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Lays a report out at a width."""
     sheet, fault = Sheet(ctx, cells, label=_LABEL), report.fault
     sign, tone, label = _VERDICTS[report.verdict]
     sheet.text((f"{sym(sign)} {label}", f"{tone} bold"), "  ", (report.message, "strong bold"), hang=2)
@@ -54,7 +53,7 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
 
 
 def _drawing(path: TracedPath, cells: int) -> list[Line]:
-    """Draws the way: a sign for each hop, the line broken behind the one that fails."""
+    """Draws the path with a symbol per hop; the line is dashed after the hop that fails."""
     room = cells - width(path.source) - width(path.target) - 4
     step = min(12, (room - len(path.hops)) // (len(path.hops) + 1))
     if step < 2 or not path.hops:
@@ -70,7 +69,7 @@ def _drawing(path: TracedPath, cells: int) -> list[Line]:
 
 
 def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
-    """One row where the hop is well; else all of its evidence."""
+    """Renders one row for a hop that passed, otherwise all of its evidence."""
     sign, tone = _SIGNS[hop.result]
     status = (f"{hop.result.value:<7}", tone if tone == "err" else "muted")
     head = line(
@@ -93,7 +92,7 @@ def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
 
 
 def _other_paths(sheet: Sheet, report: TraceReport) -> None:
-    """Lists the ways between the other replicas, the worst first: that narrows it down."""
+    """Lists the paths between the other replicas, worst first, to help narrow down the fault."""
     others = report.paths[1:]
     if not others:
         return
@@ -111,7 +110,7 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
 
 
 def _tested(sheet: Sheet, report: TraceReport) -> None:
-    """Tells how the nodes were entered, and what would allow the rest."""
+    """Shows how each node was accessed, and why others could not be."""
     sheet.gap()
     names = sheet.ctx.snapshot.node_name
     probed = [

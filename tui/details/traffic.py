@@ -1,4 +1,4 @@
-"""Who talks to whom: of one object row by row and in short, a pair in full, and what nobody uses."""
+"""Traffic rows and details: an object's connections, one pair in full, and unused ports and networks."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tui.text.ago import clock, plural
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
 
-#: How a connection reached its target, in words.
+#: Labels for how a connection reached its target.
 _VIA_LABELS = {
     Via.TASK: "task address",
     Via.VIP: "virtual address",
@@ -30,14 +30,17 @@ _VIA_LABELS = {
     Via.HOST: "port of the node",
     Via.BRIDGE: "node's bridge",
 }
-#: Silent neighbours are listed where they are no more than this; rows of a list inside a description.
+#: Idle neighbours are listed only up to this count; maximum rows of a list in a description.
 _MAX_IDLE, _MAX_ROWS = 8, 6
 
-# Sides
+# Endpoints
 
 
 def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
-    """The sides of connections that an object stands for: a task and its container are one, a node is all on it."""
+    """Returns the keys under which an object appears in flows.
+
+    A task and its container are equivalent; a node covers everything that runs on it.
+    """
     related, task, container = relations(snapshot), snapshot.tasks.get(key.id), snapshot.containers.get(key.id)
     if key.kind is Kind.NODE:
         return frozenset(
@@ -49,7 +52,7 @@ def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
 
 
 def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
-    """The service that a task or container runs for, else the side itself."""
+    """Returns the service of a task or container, or ``side`` itself if it has none."""
     workload = None if side is None else snapshot.tasks.get(side.id) or snapshot.containers.get(side.id)
     return Key(Kind.SERVICE, workload.service_id) if workload is not None and workload.service_id else side
 
@@ -58,25 +61,24 @@ def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
 
 
 class TrafficRow(Value, frozen=True, kw_only=True):
-    """Pair that talks, port that is listened on, or neighbour that is silent: these have no connections."""
+    """A connected pair, a listening port or an idle neighbour; the last two have no connections."""
 
     key: Key
     part: str | tuple[int, str] = ""
-    """Heading, with its place."""
+    """The section heading, with its sort position."""
     flow: Flow
     other: Party
-    """The side that actions act on."""
+    """The end that actions apply to."""
     how: str = ""
     fault: bool = False
 
     @property
     def has_traffic(self) -> bool:
-        """Whether there were connections."""
         return bool(self.flow.now or self.flow.recent)
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """Names of the caller, the called one, and the other side."""
+        """Names of the client, the server and ``other``."""
         return _name(self.flow.caller), _name(self.flow.called), _name(self.other)
 
 
@@ -85,7 +87,7 @@ def _name(party: Party) -> str:
 
 
 def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterator[TrafficRow]:
-    """The rows of an object; without one, all pairs of the swarm."""
+    """Yields the rows of an object, or all pairs in the swarm if ``of`` is ``None``."""
     if of is None:
         yield from (_pair("", flow, flow.called if flow.called.key else flow.caller) for flow in traffic.flows)
         return
@@ -116,12 +118,11 @@ def _pair(
 
 
 def _via_label(flow: Flow) -> str:
-    """How the connections reach the called one."""
     return "to the outside" if flow.called.key is None else _VIA_LABELS[flow.via]
 
 
 def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key]) -> Iterator[TrafficRow]:
-    """Ports of an object, each once for all its replicas; of a node those of each container."""
+    """Yields an object's listening ports, once across its replicas; for a node, those of each container."""
     callers: dict[tuple[Key | None, int, str], list[str]] = {}
     for flow in traffic.flows:
         callers.setdefault((flow.called.key, flow.port, flow.protocol), []).append(_name(flow.caller))
@@ -145,7 +146,7 @@ def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key
 def _idle_neighbours(
     traffic: Traffic, snapshot: Snapshot, service: Service, own: frozenset[Key]
 ) -> Iterator[TrafficRow]:
-    """Services on the same networks that it had no connection with, where they are few."""
+    """Yields the services on the same networks that it had no connection with, if there are only a few."""
     sides = ((flow.caller.key, flow.called.key) for flow in traffic.flows)
     peers = {service_of(side, snapshot) for both in sides if not own.isdisjoint(both) for side in both}
     near = relations(snapshot).reaches(service)
@@ -163,7 +164,7 @@ def _idle_neighbours(
 
 
 def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
-    """The description of a row; among all pairs of the swarm, first what nobody uses."""
+    """Describes a row; the swarm-wide list shows what is unused first."""
     sheet = Sheet(ctx, cells)
     compact: tuple[Line, ...] = ()
     caller, called, title = row.names
@@ -190,12 +191,12 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
-    """Connections of a pair, and the tasks that hold them; these are returned in short."""
+    """Adds a pair's connections and the tasks that hold them; returns a compact form of the latter."""
     sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
     sheet.fact("in 5 min", plural(flow.recent, "connection"))
     network = relations(sheet.ctx.snapshot).network(flow.network) if flow.network else None
-    # One of a node may have the name of another node's.
+    # Local networks on different nodes may share a name.
     subnets = ", ".join(network.subnets) if network and network.is_swarm else ""
     sheet.fact("over", spaced(flow.network, (subnets, "muted")))
     sheet.fact("through", _via_label(flow))
@@ -204,7 +205,7 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
         if not counts:
             continue
         total, (busiest, peak) = sum(counts.values()), counts.most_common(1)[0]
-        # One has more than three times as many as the others have, and not by chance.
+        # One task has over three times the average of the others, with enough connections to rule out chance.
         lopsided = total >= 4 * len(counts) and peak * (len(counts) - 1) > 3 * (total - peak)
         rows = [
             (name, line((str(now), "warn" if lopsided and name == busiest else "")))
@@ -219,7 +220,7 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
 
 
 def _holders(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
-    """The tasks of callers and called ones, with the open connections of each; none where it is about single tasks."""
+    """Counts open connections per client task and per server task; empty if the flow is already per task."""
     traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
         pairs = _BY_SERVICE.get((traffic,), lambda: _by_service(traffic, ctx.snapshot))
@@ -253,7 +254,7 @@ _BY_SERVICE: Memo[dict[_PeerPair, list[Flow]]] = Memo()
 
 
 def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
-    """Services that never met, ports that nobody called, networks that nobody used."""
+    """Adds referenced services that were never contacted, unused ports and unused networks."""
     related = relations(sheet.ctx.snapshot)
     report = unused(traffic, sheet.ctx.snapshot)
     for unmet in report.dependencies[:_MAX_ROWS]:
@@ -280,7 +281,7 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
 
 
 def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """The same in at most six rows."""
+    """Returns a version of ``_unused_block`` in at most six rows."""
     report = unused(traffic, ctx.snapshot)
     rows = [cut_line(_unmet(one), cells) for one in report.dependencies]
     if len(rows) > 4:
@@ -301,14 +302,14 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
 
 
 def _unmet(unmet: UnusedDependency) -> Line:
-    """``▲ shop_web names shop_redis in CACHE, but they share no network``."""
+    """Returns ``▲ shop_web references shop_redis in CACHE, but they share no network``."""
     sign = (f"{sym('look')} ", "warn") if unmet.no_shared_network else (f"{sym('ended')} ", "muted")
     why = "but they share no network" if unmet.no_shared_network else "no connection was seen"
     return line(sign, f"{unmet.caller.name} names {unmet.called.name}", (f" in {unmet.variable}, {why}", "muted"))
 
 
 def traffic_summary(sheet: Sheet, traffic: Traffic, key: Key) -> None:
-    """Who calls an object and whom it calls, in its own description."""
+    """Adds an object's inbound and outbound peers to its description."""
     own = sides_of(key, sheet.ctx.snapshot)
     callers = _counts((flow.caller, flow.now) for flow in traffic.flows if flow.called.key in own)
     called = _counts((flow.called, flow.now) for flow in traffic.flows if flow.caller.key in own)

@@ -15,12 +15,12 @@ class UnusualSetting:
     what: str
     explanation: str
     fix: str = ""
-    """Fix; empty where none is needed."""
+    """Empty if no fix is needed."""
     serious: bool = True
     """True for warnings, false for notes."""
 
 
-#: Part of an engine's warning, its explanation, the fix.
+#: (substring of an engine warning, explanation, fix)
 _KNOWN: tuple[tuple[str, str, str], ...] = (
     (
         "bridge-nf-call-iptables",
@@ -103,7 +103,7 @@ def unusual_settings(engine: EngineInfo) -> tuple[UnusualSetting, ...]:
     return tuple(settings)
 
 
-#: Registries on this machine need no encryption; engines list them by themselves.
+#: Local registries need no TLS; engines list them by default.
 _LOOPBACK = frozenset({"127.0.0.0/8", "::1/128"})
 
 

@@ -1,4 +1,4 @@
-"""The page ``w``: why a task is pending, checked node by node, or why it fails. Pure."""
+"""The ``w`` page: why a task is pending, checked node by node, or why it is failing."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from tui.text.fit import fit, width
 from tui.text.span import Line, Span, line
 
 _TITLES = {"availability": "AVAIL"}
-#: Cells of a test's column at least, and at most.
+#: Minimum and maximum width of a test's column.
 _MIN_TEST_WIDTH, _MAX_TEST_WIDTH = 5, 14
 
 
 def why(key: Key, ctx: RenderContext, cells: int) -> Detail | None:
-    """Explains the problem of a service, task or node; ``None`` where the object is not known.
+    """Explains the problem of a service, task or node; ``None`` if the object is unknown.
 
-    ``command`` is the first line that would help.
+    The detail's ``command`` is the first suggested command.
     """
     s = ctx.snapshot
     if key.kind is Kind.NODE and key.id in s.nodes:
@@ -96,7 +96,7 @@ def _as_sentence(text: str) -> str:
 
 
 def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[Line]:
-    """Nodes by tests; where not all columns fit, the reasons alone."""
+    """Renders a table of nodes against placement tests, or only the reasons if the columns do not fit."""
     if not placement.nodes:
         return [line(("No nodes known.", "muted"))]
     names = max(6, min(18, max(width(v.node.name) for v in placement.nodes)))

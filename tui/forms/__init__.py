@@ -1,19 +1,19 @@
-"""Forms: one page on which a verb's arguments and flags are filled in, checked while typing, and sent.
+"""Forms: pages for entering a verb's arguments and flags, validated while typing.
 
-Everything here is pure (no Textual); ``tui.screens.form.page`` shows it. **How to add a form**:
+Everything here is pure (no Textual); ``tui.screens.form.page`` displays it. **To add a form**:
 
-1. Write ``tui/forms/<noun>/<verb>.py`` with ``SPEC = FormSpec(id="network-create", verb=verb_for(NetworkCreate), …)``
-   (see ``tui.forms.spec.FormSpec``; ``service/create.py`` is the model). Only ``id``, ``verb``, ``title``, ``view``,
-   ``button`` and ``essentials`` are needed: all other flags of the verb get fields in sections by themselves, with
-   parser, errors, completion and help from the flag table.
-2. Add one line to ``tui.forms.registry.FORMS``, and one to ``BY_WORDS`` for the docker command that fills it.
-3. Open it with ``context.ui.go(form_place("network-create"))`` (``tui.forms.registry``) from an ``ActionSpec`` in
-   ``tui/actions/forms.py``. A form about an object has it as the place's scope: ``form_place(id, key)``. ``line=``
-   fills it from a docker command.
+1. Write ``tui/forms/<noun>/<verb>.py`` with ``SPEC = FormSpec(id="network-create", verb=verb_for(NetworkCreate), …)``;
+``service/create.py`` is a good example. Only ``id``, ``verb``, ``title``, ``view``, ``button`` and ``essentials`` are
+required: the verb's other flags get fields automatically, with parsing, errors, completion and help from the flag
+table.
+2. Add it to ``tui.forms.registry.FORMS``, and to ``BY_WORDS`` for the docker command that prefills it.
+3. Open it from an ``ActionSpec`` in ``tui/actions/forms.py`` with ``context.ui.go(form_location("network-create"))``. A
+form for an object has that object as its scope: ``form_location(id, key)``. ``line=`` prefills it from a docker
+command.
 
-A ``FieldSpec`` adds to a field: ``verdict`` (right of the value: ``✓ free``), ``below`` (a row under it), ``offer``
-(taken by ``^o``), ``suggest`` and ``choices``. The ``FormSpec`` adds to the form: ``side`` (the right column),
-``gather`` (asks the engine when the form opens: routes, interfaces), ``checks`` (findings beside those of
-``backends.change.plan``; each appears at its ``Diagnostic.flag``), ``done`` (the place to go to afterwards), and
-``edit`` where it changes an existing object. Each is a function of a ``FormView``.
+A ``FieldSpec`` customises a field: ``verdict`` (right of the value: ``✓ free``), ``below`` (a row under it), ``offer``
+(accepted with ``^o``), ``suggest`` and ``choices``. The ``FormSpec`` customises the form: ``side`` (the side panel),
+``gather`` (queries the engine when the form opens), ``checks`` (diagnostics in addition to those of
+``backends.change.plan``, each shown at its ``Diagnostic.flag``), ``done`` (the location to open afterwards), and
+``edit`` for changing an existing object.
 """

@@ -1,4 +1,4 @@
-"""Drafts of forms on disk, without secrets: they survive the program and a lost SSH session."""
+"""Form drafts stored on disk without secrets, so they survive an exit or a lost SSH session."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class StoredDraft:
     changed: Values
     """Values of the fields that were filled in or changed, with ``***`` in place of secrets."""
     as_before: Values
-    """Values with secrets that the form began with: those are restored from there."""
+    """Redacted initial values; their secrets are restored from the original."""
 
     @property
     def redacted_fields(self) -> tuple[str, ...]:
@@ -48,7 +48,7 @@ class StoredDraft:
         )
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
-        """Returns the values of a new form with those of the draft put over them."""
+        """Returns the form's values with the draft's values applied."""
         fields, values = all_fields(form.spec), dict(form.values)
         for name, texts in self.changed.items():
             field = fields.get(name)
@@ -73,7 +73,7 @@ def draft_of(form: Form, when: float) -> StoredDraft:
         flag = field.flag if field is not None else None
         changed[name] = tuple(without_secret(text, flag, entrypoint) for text in texts)
         pairs = zip(changed[name], texts, strict=True)
-        # Two values that only differ in their secrets cannot be told apart.
+        # Two values that differ only in their secrets are indistinguishable.
         same = [one for one, text in pairs if one != text and text in before and changed[name].count(one) == 1]
         if same:
             as_before[name] = tuple(same)
@@ -81,15 +81,15 @@ def draft_of(form: Form, when: float) -> StoredDraft:
 
 
 class Drafts:
-    """A folder with one file per draft. Nothing here raises; ``problem`` says why the last draft was not written."""
+    """A directory with one file per draft. Never raises; ``problem`` says why the last write failed."""
 
     def __init__(self, folder: Path | None) -> None:
-        """``None`` keeps nothing (demo, tests)."""
+        """With ``None``, nothing is stored (demo, tests)."""
         self._folder = folder
         self.problem = ""
 
     def write(self, key: DraftKey, draft: StoredDraft) -> None:
-        """Writes a draft over the one before."""
+        """Writes a draft, replacing the previous one."""
         path = self._path(key)
         if path is None:
             return
@@ -108,7 +108,7 @@ class Drafts:
             self.problem = f"{path.parent}: {error.strerror}"
 
     def read(self, key: DraftKey) -> StoredDraft | None:
-        """Reads the draft of a form; ``None`` where none can be read."""
+        """Reads a form's draft; ``None`` if it is missing or unreadable."""
         path = self._path(key)
         if path is None:
             return None
@@ -117,7 +117,7 @@ class Drafts:
         return None
 
     def drop(self, key: DraftKey) -> None:
-        """Deletes a draft, and all outdated ones."""
+        """Deletes a draft, and all expired ones."""
         path = self._path(key)
         if path is None:
             return

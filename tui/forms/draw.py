@@ -1,4 +1,4 @@
-"""A form as lines: fields, sections, the equal docker command, the button. Pure."""
+"""Renders a form as lines: fields, sections, the equivalent docker command and the button. Pure."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, head, line_width, tail, width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
 
-#: Two assignments in one value (``A=1,B=2``, ``A=1 B=2``); long forms (``type=bind,…``) begin with small letters.
+#: Two assignments in one value (``A=1,B=2``, ``A=1 B=2``); long forms (``type=bind,…``) start in lower case.
 _TWO_IN_ONE = re.compile(r"[A-Z_][A-Z0-9_]*=[^, ]*[, ][A-Z_][A-Z0-9_]*=").match
 
-#: Visible suggestions.
+#: Maximum number of visible suggestions.
 MAX_SUGGESTIONS = 6
 #: Dots for a hidden value of any length.
 _DOTS = 12
-#: Lines of a text seen at once, and where there is room.
+#: Visible lines of a multi-line field, normally and on a tall screen.
 _LINES, _ROOMY_LINES = 8, 18
 _SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", "warn"), Severity.NOTE: ("", "muted")}
 
@@ -115,7 +115,7 @@ def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list
 
 
 def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:
-    """Draws a text with numbered lines below its label: those around the cursor."""
+    """Draws a multi-line field below its label: the numbered lines around the cursor."""
     edit = form.edit if active else LineEdit(form.rows_of(field)[0])
     texts = edit.text.split("\n")
     cursor_line = edit.text.count("\n", 0, edit.cursor)
@@ -137,7 +137,7 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
 
 
 def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) -> Diagnostic | None:
-    """Finds the error of one value of a list, where each has its own row."""
+    """Returns the error of one list value, when each value has its own row."""
     if field.shape is not Shape.LIST or not form.by_rows or not texts[number]:
         return None
     before = sum(len(field.syntax.split(text)) for text in texts[:number])
@@ -236,14 +236,14 @@ def _entry(candidate: Candidate) -> str:
 
 
 def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:
-    """Draws the lines below a field: errors, the offer, the old value, explanations."""
+    """Draws the lines below a field: errors, the suggestion, the old value and help."""
     in_rows = {id(f) for (name, _), f in form.validation.rows.items() if name == field.name}
     if field.shape is not Shape.LIST or not form.by_rows:
         in_rows = set()
     findings = [f for f in form.findings if f.flag == field.name and id(f) not in in_rows]
     findings = [f for f in findings if f.severity is not Severity.NOTE or active]
     if active and form.suggestions is not None and form.suggestions.chosen is not None:
-        findings = []  # a name that is half typed does not exist yet
+        findings = []  # a partly typed name is not an error yet
     rows: list[Line] = []
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
     for number, finding in enumerate(findings[:3]):
@@ -290,7 +290,7 @@ def _text(size: _Size, text: str, style: str, max_rows: int) -> list[Line]:
 
 
 def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Line]:
-    """Draws a field explained: its flag, the CLI's help, its type, the API version."""
+    """Draws a field's help: its flag, the CLI's help text, its type and the API version."""
     flag, about = field.flag, field.spec.about
     texts = []
     if flag is not None:
@@ -362,7 +362,7 @@ def _count(form: Form, group: FieldGroup) -> Line:
 
 
 def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
-    """Draws the equivalent docker command, cut at ``most`` rows."""
+    """Draws the equivalent docker command, truncated to ``max_rows``."""
     text = redacted_text(form.validation.line)
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
@@ -418,7 +418,7 @@ def _state(form: Form) -> Line:
 
 
 def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
-    """Returns (the matches of *find a field*, the row of the selected one)."""
+    """Returns the rows of the field search, and the index of the selected row."""
     search = form.search
     rows: list[Line] = []
     if search is not None:

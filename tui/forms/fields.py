@@ -1,9 +1,9 @@
-"""The fields of a form and their sections, made of the verb's arguments and flag table.
+"""Builds a form's fields and sections from the verb's arguments and flag table.
 
-A field with several values shows them as one text, separated by a comma and a blank. Values of the CLI hold commas
-(mounts, ports in long form), hardly ever a comma with a blank behind it. In prose (``GREETING=Hello, world``) the part
-behind it belongs to the value: fields tell how a value may begin. Values that would be misread stand in double quotes,
-with inner quotes doubled.
+A multi-value field shows its values as one text, separated by a comma and a space. CLI values contain commas (mounts,
+long-form ports), but rarely a comma followed by a space. In prose (``GREETING=Hello, world``) the rest belongs to the
+same value, so each field defines how a new value can start. Ambiguous values are double-quoted, with inner quotes
+doubled.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _TITLES = {
     Section.SECURITY: "Capabilities, ulimits",
     Section.SENDING: "Command options",
 }
-#: Beginnings of flags that labels leave out, because their section says it.
+#: Flag prefixes that labels omit because the section implies them.
 _PREFIXES = {
     Section.HEALTH: "health-",
     Section.UPDATE: "update-",
@@ -41,8 +41,8 @@ _PREFIXES = {
 _ACRONYMS = {"cpu": "CPU", "dns": "DNS", "ip": "IP", "ip6": "IPv6", "ipam": "IPAM", "ipv4": "IPv4", "ipv6": "IPv6"}
 _ACRONYMS |= {"tty": "TTY", "oom": "OOM", "ca": "CA", "pids": "PIDs", "cmd": "command", "addr": "address"}
 _ACRONYMS |= {"opt": "option", "pref": "preference", "cert": "certificate"}
-#: Beginnings of a list value, by the type of its flag: a variable may be a bare name in capitals (taken from the
-#: environment here), a label any bare word.
+#: How a new list value can start, by flag type: a variable may be a bare upper-case name (taken from the local
+#: environment), a label any bare word.
 _NAMED = re.compile(r"[^\s=]+=.*|[A-Z_][A-Z0-9_]*", re.DOTALL)
 _LABELLED = re.compile(r"[^\s=]+=.*|[\w./-]+", re.DOTALL)
 _VALUE_PATTERNS = {id(ENV): _NAMED, id(LABEL): _LABELLED, id(NODE_LABEL): _LABELLED}
@@ -52,7 +52,7 @@ _COMMA_SEPARATED = frozenset({"port", "network", "secret", "config"})
 
 @dataclass(frozen=True, slots=True)
 class ListItem:
-    """A value of a list with its place in the text, quotes included."""
+    """A list value and its span in the text, including quotes."""
 
     value: str
     start: int
@@ -61,15 +61,15 @@ class ListItem:
 
 @dataclass(frozen=True, slots=True)
 class ListSyntax:
-    """Several values in one text, and back."""
+    """Joins several values into one text and splits them again."""
 
     starts_value: Callable[[str], bool] = lambda _: True
-    """Tells a new value behind ``NAME=VALUE`` and a separator from the rest of that value."""
+    """Whether the text after ``NAME=VALUE`` and a separator is a new value rather than a continuation."""
     commas: bool = False
     """True where a bare comma separates values too, unless the text has a ``KEY=``."""
 
     def join(self, values: Iterable[str]) -> str:
-        """Values as one text, which ``split`` reads back as the same."""
+        """Joins values so that ``split`` returns them unchanged."""
         return SEPARATOR.join(self._quoted(value, first=number == 0) for number, value in enumerate(values))
 
     def split(self, text: str) -> tuple[str, ...]:
@@ -77,7 +77,7 @@ class ListSyntax:
         return tuple(item.value for item in self.items(text) if item.value)
 
     def items(self, text: str) -> tuple[ListItem, ...]:
-        """Returns the values of a text with their places; empty ones too, so that the cursor is always in one."""
+        """Returns the values with their spans, including empty ones, so that the cursor is always in one."""
         items: list[ListItem] = []
         at, separator = 0, "," if self.commas and "=" not in text else SEPARATOR
         while True:
@@ -94,7 +94,7 @@ class ListSyntax:
             at = min(len(text), item.end + len(separator))
 
     def item_at(self, text: str, cursor: int) -> ListItem:
-        """Finds the value in or behind which the cursor stands."""
+        """Returns the value at or just before the cursor."""
         items = self.items(text)
         return next((item for item in items if cursor <= item.end), items[-1])
 
@@ -119,7 +119,7 @@ def _item(text: str, start: int, separator: str) -> ListItem:
     end = text.find(separator, start)
     end = len(text) if end < 0 else end
     value = text[start:end].rstrip(" ")
-    # A comma at the very end begins a separator whose blank is not typed yet.
+    # A trailing comma is a separator whose space is not typed yet.
     return ListItem(value[:-1] if end == len(text) and value[-1:] == "," else value, start, end)
 
 
@@ -133,13 +133,13 @@ def _closing_quote(text: str, start: int) -> int:
 
 
 class Shape(Enum):
-    """Ways to fill in a field."""
+    """Input type of a field."""
 
     TEXT = "text"
     SWITCH = "switch"
-    """Turned by space."""
+    """Toggled with space."""
     CHOICE = "choice"
-    """``← →`` go through its choices."""
+    """``← →`` cycle through its choices."""
     LIST = "list"
     """Several values."""
     LINES = "lines"
@@ -168,7 +168,7 @@ class Field:
 
     @property
     def syntax(self) -> ListSyntax:
-        """The separators of several values."""
+        """How the field's values are separated."""
         if self.flag is None:
             return ListSyntax()
         pattern = _VALUE_PATTERNS.get(id(self.flag.type))
@@ -232,7 +232,7 @@ def _label_from_name(name: str) -> str:
 
 @lru_cache(maxsize=64)
 def arguments(spec: FormSpec) -> tuple[Field, ...]:
-    """Returns the fields of the verb's arguments in order. An open end (``[COMMAND] [ARG...]``) is one field."""
+    """Returns the fields for the verb's arguments, in order. A variadic tail (``[COMMAND] [ARG...]``) is one field."""
     verb = spec.verb
     count = verb.min_args + 1 if verb.max_args is None else verb.max_args
     fields = []

@@ -1,4 +1,4 @@
-"""The keys of a form: moving, choosing, typing. Those that send, copy or leave are the page's."""
+"""Form key handling: moving, choosing, typing. The page handles submit, copy and leave."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.forms.model import Form
 
 
 def modes(form: Form) -> tuple[str, ...]:
-    """Returns the modes of ``tui.actions.keys.modes`` that the form is in, the most specific first."""
+    """Returns the form's active key modes, most specific first."""
     if form.search is not None:
         return ("form.find",)
     active = []
@@ -29,7 +29,7 @@ def _show_about(form: Form, on: bool) -> None:
     form.about = on
 
 
-#: The actions of ``tui.actions.keys.form_keys`` by id, but those of the page.
+#: Handlers for the actions in ``tui.actions.keys.form_keys`` by ID, except those of the page.
 HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
     {
         "form.next": lambda form: form.move(1),
@@ -58,7 +58,7 @@ HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
 
 
 def press(form: Form, key: str, character: str | None) -> bool:
-    """Handles a key in a form outside of a page; ``False`` where it means nothing."""
+    """Handles a key for a form without a page; returns ``False`` if it is not handled."""
     action = form.keys.find(key, modes(form))
     if action is None or action.id not in HANDLERS or (action.id == "form.changed" and not form.spec.edits):
         return type_key(form, key, character)
@@ -67,7 +67,7 @@ def press(form: Form, key: str, character: str | None) -> bool:
 
 
 def type_key(form: Form, key: str, character: str | None) -> bool:
-    """Types, or chooses where nothing is typed; ``False`` where the key does neither."""
+    """Edits the text or changes the choice; returns ``False`` if the key does neither."""
     if form.search is not None:
         changed = form.search.key(key, character)
         if changed is not None:

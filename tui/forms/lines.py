@@ -1,4 +1,4 @@
-"""Lines beside fields and in the right column."""
+"""Styled lines for field hints and the side panel."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
-"""Two changes of one object side by side, value by value: as read, as it is now, and as the form has it.
+"""Three-way merge of a form with a concurrent change: original, current and the form's values.
 
-Values of a list are compared by key (variables by name, ports by published port, mounts by target). A change of only
-one side is taken; where both changed a value differently, the user chooses. Parts of the object that no field writes
-stay as they are now.
+List values are matched by key (variables by name, ports by published port, mounts by target). One-sided changes are
+applied; the user resolves conflicts. Parts of the object without a field keep their current value.
 """
 
 from __future__ import annotations
@@ -24,17 +23,17 @@ from tui.forms.validation import validate
 
 
 class Side(Enum):
-    """The side whose value is taken."""
+    """The side whose value is used."""
 
     THEIRS = "theirs"
     YOURS = "yours"
     BOTH = "both"
-    """Theirs, and yours beside it under another key (a port on the next free number)."""
+    """Keep theirs, and add yours under another key (a port on the next free number)."""
 
 
 @dataclass(frozen=True, slots=True)
 class MergeRow:
-    """A value that differs; empty on a side that has none."""
+    """A value that differs between the sides; empty on a side that lacks it."""
 
     field: str
     key: str
@@ -52,7 +51,7 @@ class MergeRow:
 
     @property
     def default(self) -> Side | None:
-        """The side that is taken without asking; ``None`` for a conflict."""
+        """The side chosen automatically; ``None`` for a conflict."""
         if self.conflict:
             return None
         return Side.YOURS if self.base == self.theirs else Side.THEIRS
@@ -69,11 +68,11 @@ class EditMerge:
     """All differing values, conflicts first."""
 
     def values(self, choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-        """Returns the merged field values; ``choices`` are by number of the row."""
+        """Returns the merged field values; ``choices`` is keyed by row index."""
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
-        """Returns the docker command of the merged values; empty where it changes nothing."""
+        """Returns the docker command for the merged values; empty if it changes nothing."""
         values, view = self.values(choices), self.form.view
         if values == dict(self.now.values):
             return ""
@@ -82,7 +81,7 @@ class EditMerge:
 
 
 def merge(form: Form, outcome: Outcome) -> EditMerge | None:
-    """Merges a form after a conflict; ``None`` where the form has none."""
+    """Merges a form after a version conflict; ``None`` if it cannot be merged."""
     original, edit = form.gathered.original, form.spec.edit
     if edit is None or edit.rebase is None or original is None or outcome.retry is None:
         return None
@@ -122,7 +121,7 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
 
 
 def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-    """Puts your values into theirs, row by row; theirs wins a conflict without a choice."""
+    """Applies your values to theirs, row by row; theirs wins an unresolved conflict."""
     values = {name: tuple(texts) for name, texts in theirs.items()}
     for number, row in enumerate(rows):
         side = choices.get(number) or row.default or Side.THEIRS
@@ -147,7 +146,7 @@ def _value_at(values: Mapping[str, str], key: str) -> tuple[str, ...]:
     return (values[key],) if key in values else ()
 
 
-#: Lists whose order counts; they are merged as one value.
+#: Lists whose order matters; they are merged as one value.
 _ORDERED = frozenset({"placement-pref"})
 
 
@@ -160,7 +159,7 @@ def _port_key(text: str) -> str:
     return f"{number}/{port.get('Protocol', 'tcp')}"
 
 
-#: Keys of list values by field: ports by published port, and those that an update writes whole.
+#: Key functions for list values by field, including ports and lists that an update replaces entirely.
 _KEYS: Mapping[str, Callable[[str], str]] = {**KEYS, "log-opt": before_equals, "publish": _port_key}
 
 
@@ -185,7 +184,7 @@ def _published(values: Values) -> set[int]:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Moves your port to the next published port that they left free."""
+    """Returns your port moved to the next published port that is free on their side."""
     if name != "publish" or not yours:
         return ""
     try:

@@ -1,4 +1,4 @@
-"""A form being filled in: its values, the cursor, completion, errors. Pure but for ``new_form``."""
+"""State of a form being filled in: values, cursor, completion and errors. Pure except for ``new_form``."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from tui.frame.line_edit import LineEdit
 from tui.tables.spec import RenderContext
 
 _KEYS = ModeKeys(FORM_KEYS)
-#: Longest text of a field: more than a kernel takes as one variable.
+#: Maximum length of a field: more than the kernel allows for one environment variable.
 MAX_FIELD_LENGTH = 131_072
 #: Largest file that is read while its path is typed, in bytes.
 _LARGEST_FILE = 1 << 20
-#: Sources whose values must exist: the first match is selected, so that ``tab`` takes it.
+#: Sources whose values must exist: the first match is preselected, so ``tab`` accepts it.
 _CLOSED = frozenset(
     {
         Source.NETWORK,
@@ -55,24 +55,24 @@ class Suggestions:
 
     items: tuple[Candidate, ...]
     replaces: ListItem
-    """The part of the text that a chosen one replaces."""
+    """The part of the text that the chosen candidate replaces."""
     at: int = -1
-    """The selected one; -1: none, and ``tab`` goes to the next field."""
+    """Index of the selected candidate; with -1, ``tab`` goes to the next field."""
 
     @property
     def chosen(self) -> Candidate | None:
-        """The selected candidate, taken by ``tab``."""
+        """The selected candidate, which ``tab`` accepts."""
         return self.items[self.at] if 0 <= self.at < len(self.items) else None
 
     def moved(self, by: int) -> Suggestions:
-        """Selects another one."""
+        """Returns a copy with the selection moved."""
         if self.at < 0:
             return replace(self, at=0 if by > 0 else len(self.items) - 1)
         return replace(self, at=(self.at + by) % len(self.items))
 
 
 class Form:
-    """Form being filled in. ``moment`` is set from outside as the cluster changes; ``judged`` follows."""
+    """A form being filled in. The caller updates ``ctx`` as the cluster changes; ``validation`` follows."""
 
     def __init__(
         self, spec: FormSpec, ctx: RenderContext, completion: CompletionContext, environment: CommandEnvironment
@@ -80,39 +80,39 @@ class Form:
         self.spec, self.ctx, self.environment = spec, ctx, environment
         self._completion = completion
         self.keys = _KEYS
-        """The present key bindings, for texts that name them."""
+        """The current key bindings, for texts that mention them."""
         self.gathered = Gathered()
         self.ready = spec.gather is None
-        """True once the engine's answers are there."""
+        """True once the engine has responded."""
         self.sending = False
         self.object_name = ""
-        """The name of the object that the form is about; it may be removed meanwhile."""
+        """Name of the form's object, which may be removed while the form is open."""
         self.draft_since = 0.0
-        """When the form was left and kept as a draft; 0 for a new one."""
+        """When the form was saved as a draft; 0 for a new form."""
         self.rebased = 0
-        """Automatic updates of the original after a concurrent change."""
+        """Number of automatic rebases after concurrent changes."""
         self.page = self.at = self.row = 0
-        """Group, field (one past the last is the button), and number of the value."""
+        """Indices of the group, the field (one past the last is the button) and the value."""
         self.edit = LineEdit()
         self._span = 0
         """Number of values in the row being typed; 0 before anything is typed in it."""
         self.suggestions: Suggestions | None = None
         self._suggest: bool | None = None
-        """Suggestions wanted, perhaps before there are any: true even for an empty text, ``None`` for none."""
+        """Requested suggestions: ``True`` even for empty text, ``False`` only for typed text, ``None`` for none."""
         self.to_create: Candidate | None = None
         """A chosen suggestion that does not exist yet: the page opens the form that creates it."""
         self.only_changed = False
         self.about = False
-        """True while the field's explanation is shown below it."""
+        """True while the field's help is shown below it."""
         self.search: LineEdit | None = None
-        """The text of *find a field*, while that is open."""
+        """The field search input, while it is open."""
         self.search_at = 0
         self.refused: Diagnostic | None = None
         """The engine's last error, until its field is changed."""
         self._raw: dict[str, tuple[str, ...]] = {}
         self._undo: list[dict[str, tuple[str, ...]]] = []
         self._validation: tuple[object, Validation] | None = None
-        if spec.first and not self.ready:  # what is typed while the form loads belongs there too
+        if spec.first and not self.ready:  # route typing to that field even while the form loads
             self.go(spec.first)
         self._enter()
 
@@ -125,13 +125,13 @@ class Form:
 
     @property
     def saved(self) -> Values:
-        """The values of the edited object as read; none in a new form."""
+        """The edited object's original values; empty in a create form."""
         original = self.gathered.original
         return original.values if original is not None else {}
 
     @property
     def initial_values(self) -> Values:
-        """The values as read, or those that a new form was filled in with."""
+        """The original values, or those that a create form was prefilled with."""
         return self.saved or self.gathered.values or {}
 
     @property
@@ -140,7 +140,7 @@ class Form:
         return self.values != cleaned(self.initial_values)
 
     def changed(self, name: str) -> bool:
-        """Tells if a field of an edit differs from what was read."""
+        """Returns whether a field of an edit form differs from its original value."""
         return self.spec.edits and self.values.get(name, ()) != tuple(t for t in self.saved.get(name, ()) if t)
 
     @property
@@ -149,7 +149,7 @@ class Form:
         return cleaned(self._undo[-1]) if self._undo else {}
 
     def fill(self, values: Mapping[str, Sequence[str]], *, undo: bool = True) -> None:
-        """Replaces all values; ``^z`` brings the old ones back."""
+        """Replaces all values; ``^z`` restores the old ones."""
         if undo and self._raw:
             self._undo.append(dict(self._raw))
         self._raw = cleaned({name: tuple(texts) for name, texts in values.items()})
@@ -161,7 +161,7 @@ class Form:
         self.fill(values_of(self.spec, request))
 
     def load(self, gathered: Gathered) -> None:
-        """Takes the engine's answers. Their values are used in the fields in which nothing was typed so far."""
+        """Applies the data gathered from the engine to the fields that are still empty."""
         fresh = self.gathered.original is None
         typed_into = bool(self._raw) and (self.ready or bool(self.draft_since))
         self.gathered, self.ready = gathered, not gathered.problem
@@ -174,7 +174,7 @@ class Form:
             self.go(self.spec.first)
 
     def rebase(self, original: Original, values: Values) -> None:
-        """Continues an edit on the object as it is now."""
+        """Continues an edit on top of the object's current version."""
         self.fill(values)
         self.gathered = replace(self.gathered, original=original)
 
@@ -189,7 +189,7 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Resets the field to what was read; if it is so already, undoes the last filling of all fields."""
+        """Resets the field to its original value; if it already has it, undoes the last ``fill``."""
         field = self.field
         old = self.saved.get(field.name, ()) if field is not None else ()
         if field is not None and self.values.get(field.name, ()) != tuple(old) and (self.spec.edits or not self._undo):
@@ -198,11 +198,11 @@ class Form:
             self._raw = self._undo.pop()
             self._enter()
 
-    # Judgement
+    # Validation
 
     @property
     def validation(self) -> Validation:
-        """The request and its errors, computed once for each state."""
+        """The request and its errors, cached per form state."""
         field = self.field
         focused = field.name if field is not None else ""
         key = (self.values, self.ctx.snapshot, self.gathered, focused)
@@ -217,7 +217,7 @@ class Form:
 
     @property
     def view(self) -> FormView:
-        """The argument of the form's functions."""
+        """The view passed to the spec's callbacks."""
         return self.validation.view
 
     @property
@@ -274,7 +274,7 @@ class Form:
 
     @property
     def by_rows(self) -> bool:
-        """True where each of several values has a row of its own."""
+        """True if each value of a list has its own row."""
         return self.page > 0 or self.only_changed
 
     def rows_of(self, field: Field) -> tuple[str, ...]:
@@ -296,7 +296,7 @@ class Form:
         return next((field for field in all_fields(self.spec).values() if field.spec.lines), None)
 
     def go(self, name: str, row: int = -1) -> bool:
-        """Goes to a field by name: on the visible page if it is there, else on its own."""
+        """Goes to a field by name, preferring the visible page."""
         for page in (self.page, *range(len(self.groups))):
             names = [field.name for field in self.groups[min(page, len(self.groups) - 1)].fields]
             if name in names:
@@ -329,7 +329,7 @@ class Form:
         self._enter(row)
 
     def move(self, by: int, *, rows: bool = False) -> None:
-        """Goes to the next field or the one before, around the end; ``rows`` stops at each of several values."""
+        """Goes to the next or previous field, wrapping around; ``rows`` stops at each value of a list."""
         field = self.field
         if rows and field is not None and field.shape is Shape.LINES and (edit := self.edit.to_line(by)) is not None:
             self.edit = edit
@@ -342,7 +342,7 @@ class Form:
         self._enter(-1 if by < 0 and rows else 0)
 
     def enter(self) -> None:
-        """Begins a line of a text, else goes to the next row or field."""
+        """Inserts a newline in a multi-line field; otherwise goes to the next row or field."""
         if self.field is not None and self.field.shape is Shape.LINES:
             self.type(self.edit.insert_text("\n"))
         else:
@@ -370,7 +370,7 @@ class Form:
         self.about = False
 
     def _enter(self, row: int = 0) -> None:
-        """Begins to edit the text at the cursor."""
+        """Starts editing the text at the cursor."""
         self.close_list()
         self._span = 0
         self.at = min(self.at, len(self.group.fields))
@@ -399,7 +399,7 @@ class Form:
         elif not self.by_rows:
             values = field.syntax.split(edit.text)
         else:
-            # Several values typed in one row get rows of their own once it is left.
+            # Several values typed in one row are split into rows when the cursor leaves it.
             rows, typed = self._raw.get(field.name, ()), field.syntax.split(edit.text) or ("",)
             values = (*rows[: self.row], *typed, *rows[self.row + max(1, self._span) :])
             self._span = len(typed)
@@ -409,7 +409,7 @@ class Form:
             self._open_list(even_empty=False)
 
     def paste(self, text: str) -> None:
-        """Pastes into the field; each line is a value of its own where it takes several."""
+        """Pastes into the field; in a list field, each line becomes a value."""
         field = self.field
         if field is None or field.shape in (Shape.SWITCH, Shape.CHOICE) or self.frozen:
             return
@@ -439,7 +439,7 @@ class Form:
         return self.suggestions is not None
 
     def close_list(self) -> None:
-        """Closes the suggestions until something is typed or they are asked for."""
+        """Closes the suggestions until the user types or requests them."""
         self.suggestions, self._suggest = None, None
 
     def _open_list(self, *, even_empty: bool) -> None:
@@ -454,16 +454,16 @@ class Form:
         exact = any(one.text == item.value and not one.creates for one in items)
         if not items or (len(items) == 1 and exact):
             return
-        # A candidate that would have to be created first is never selected by itself.
+        # Never preselect a candidate that would have to be created first.
         first = items[0]
         fits = bool(item.value) and not exact and not first.creates and item.value.lower() in first.text.lower()
         self.suggestions = Suggestions(items, item, 0 if fits and (field.source in _CLOSED or first.more) else -1)
 
     def relist(self) -> None:
-        """Updates wanted suggestions after a change of the cluster; the selected one stays selected."""
+        """Refreshes the suggestions after a cluster change, keeping the selection."""
         field = self.field
         if field is None or self._suggest is None or field.source is Source.FILE:
-            return  # files do not depend on the cluster: the disk is not read again
+            return  # files do not depend on the cluster, so skip the disk read
         chosen = self.suggestions.chosen if self.suggestions is not None else None
         self._open_list(even_empty=self._suggest)
         if self.suggestions is not None and chosen is not None:
@@ -477,7 +477,7 @@ class Form:
             self.suggestions = self.suggestions.moved(step)
 
     def accept_suggestion(self) -> bool:
-        """Takes the selected suggestion; ``False`` where there is none."""
+        """Accepts the selected suggestion; ``False`` if there is none."""
         chosen, field = self.suggestions.chosen if self.suggestions is not None else None, self.field
         if chosen is None or field is None or self.suggestions is None:
             return False
@@ -488,7 +488,7 @@ class Form:
         return True
 
     def accept_created(self, candidate: Candidate, name: str) -> None:
-        """Takes a suggestion that was created meanwhile, under the name it got."""
+        """Accepts a suggestion whose object has just been created, under its final name."""
         field = self.field
         if field is not None:
             self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))
@@ -505,8 +505,10 @@ class Form:
         return field.spec.offer(self.view) if field is not None else None
 
     def accept_offer(self) -> bool:
-        """Takes the selected or first suggestion of an open list, else the offer, else opens the list; ``False`` where
-        there is none of these."""
+        """Accepts the selected or first suggestion of an open list, or else the offer, or else opens the list.
+
+        Returns ``False`` if none of these is possible.
+        """
         if self.suggestions is not None:
             if self.suggestions.chosen is None:
                 self.select(1)
@@ -528,7 +530,7 @@ class Form:
         return tuple(Candidate(text) for text in ("", *(flag.choices if flag is not None else ())))
 
     def choose(self, by: int = 0, letter: str = "") -> None:
-        """Takes the next choice, or the next that begins with a letter; turns a switch."""
+        """Selects the next choice, or the next one starting with ``letter``; toggles a switch."""
         field = self.field
         if field is None or self.frozen:
             return
@@ -548,11 +550,11 @@ class Form:
         elif texts:
             self.set(field.name, (texts[(at + by) % len(texts)],))
 
-    # Find a field
+    # Field search
 
     @property
     def matches(self) -> tuple[Field, ...]:
-        """Fields with all words of the search in label, flag or help; those called so come first."""
+        """Fields whose label, flag or help contains all search words; prefix matches on the name come first."""
         text = " ".join(self.search.text.lower().split()) if self.search is not None else ""
         fields = [
             field
@@ -562,12 +564,11 @@ class Form:
         return tuple(sorted(fields, key=lambda f: [not name.lower().startswith(text) for name in (f.label, f.name)]))
 
     def open_search(self) -> None:
-        """Opens *find a field*."""
         self.search, self.search_at = LineEdit(), 0
         self.close_list()
 
     def close_search(self, *, go: bool) -> None:
-        """Closes *find a field*, and goes to the selected one."""
+        """Closes the field search; with ``go``, goes to the selected field."""
         matches = self.matches
         self.search = None
         if go and matches:
@@ -588,7 +589,7 @@ def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ..
 
 
 def new_form(spec: FormSpec, ctx: RenderContext, engine: Engine, keys: ModeKeys) -> Form:
-    """Makes an empty form that completes and checks with the environment and files of this machine."""
+    """Creates an empty form that uses the local environment and files for completion and checks."""
     snapshot, version = ctx.snapshot, engine.api_version
     is_local = is_local_engine(engine.endpoint, snapshot)
     completion = CompletionContext(snapshot, dict(os.environ), api_version=version, paths=paths, is_local=is_local)

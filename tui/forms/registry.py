@@ -32,7 +32,7 @@ FORMS: dict[str, str] = {
     "secret-create": "tui.forms.data.create:SECRET",
     "secret-next": "tui.forms.data.next:SECRET",
 }
-#: The form for a docker command, by the line's words.
+#: Form ID by the noun and verb of a docker command.
 BY_WORDS: dict[tuple[str, ...], str] = {
     ("network", "create"): "network-create",
     ("network", "connect"): "network-connect",
@@ -58,18 +58,20 @@ def form(form_id: str) -> FormSpec:
 
 
 def sent_as(spec: FormSpec) -> str:
-    """Returns the command that a form sends: ``service update``, although its fields are of ``service create``."""
+    """Returns the command that a form sends: ``service update``, even though its fields come from ``service
+    create``.
+    """
     words = next((words for words, form_id in BY_WORDS.items() if form_id == spec.id), ())
     verb = verb_named(*words)
     return verb.short_name if verb is not None else spec.verb.short_name
 
 
 def form_location(form_id: str, key: Key | None = None, line: str = "") -> Location:
-    """Makes the place of a form; a docker command fills it when it opens."""
+    """Returns the location of a form; ``line`` is a docker command that prefills it."""
     return Location("form", (key,) if key is not None else (), argument=f"{form_id} {line}".strip())
 
 
 def split_argument(location: Location) -> tuple[str, str]:
-    """Returns (form id, docker command) of a form's place."""
+    """Returns (form ID, docker command) of a form's location."""
     name, _, line = location.argument.partition(" ")
     return name, line

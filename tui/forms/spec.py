@@ -1,4 +1,4 @@
-"""The declaration of a form, and the view that its functions get."""
+"""Form declarations, and the view that their callbacks receive."""
 
 from __future__ import annotations
 
@@ -42,41 +42,41 @@ class Original:
     note: str = ""
     """Shown below the fields."""
     spec: Any = None
-    """The stored spec, where a concurrent change of it is to be noticed."""
+    """The stored spec, if concurrent changes should be detected."""
 
 
 @dataclass(frozen=True, slots=True)
 class Gathered:
-    """Answers of the engine to ``FormSpec.gather``; unknown parts stay empty."""
+    """Data that ``FormSpec.gather`` read from the engine; unknown parts stay empty."""
 
     routes: Sequence[SubnetRoute] = ()
     addresses: Sequence[tuple[str, str]] = ()
     """(address, interface) of the engine's machine."""
     extra: Any = None
-    """Data that only this form knows."""
+    """Form-specific data."""
     original: Original | None = None
-    """The edited object; the fields begin with its values."""
+    """The edited object, whose values prefill the fields."""
     values: Values | None = None
     """Initial values of a form that creates something."""
     note: str = ""
     """Shown below the fields."""
     problem: str = ""
-    """Why the engine could not be asked, as a sentence."""
+    """Error message if the engine could not be queried."""
 
 
 @dataclass(frozen=True, slots=True)
 class FieldOffer:
-    """A suggested value, taken by ``^o``."""
+    """A suggested value, accepted with ``^o``."""
 
     label: str
-    """``8002``, shown as ``^o takes 8002``."""
+    """``8002``, shown as ``^o use 8002``."""
     values: tuple[str, ...]
     """All values of the field afterwards."""
 
 
 @dataclass(frozen=True, slots=True)
 class FormView:
-    """A form at one moment: the argument of all functions of a ``FormSpec``."""
+    """Immutable state of a form, passed to all ``FormSpec`` callbacks."""
 
     spec: FormSpec
     values: Values
@@ -87,14 +87,14 @@ class FormView:
     """The field with the cursor."""
     environment: CommandEnvironment = field(default_factory=lambda: CommandEnvironment(environ={}))
     request: Request | None = None
-    """The request so far, without unreadable values; ``None`` where they make none."""
+    """The request so far, without invalid values; ``None`` if none can be built."""
     findings: tuple[Diagnostic, ...] = ()
     memo: dict[str, Any] = field(default_factory=dict, compare=False, repr=False)
-    """Results shared by several functions; new with each view."""
+    """Cache for ``once``; each view has its own."""
 
     @property
     def snapshot(self) -> Snapshot:
-        """The cluster as the engine that gets the request sees it."""
+        """The cluster as seen by the target engine."""
         snapshot: Snapshot = self.once("snapshot", lambda: self.spec.engine.snapshot(self))
         return snapshot
 
@@ -104,7 +104,7 @@ class FormView:
         return self.gathered.original
 
     def text(self, name: str) -> str:
-        """Returns the last value of a field; empty where it has none."""
+        """Returns the last value of a field; empty if it has none."""
         return self.values.get(name, ("",))[-1]
 
     def list(self, name: str) -> tuple[str, ...]:
@@ -112,11 +112,11 @@ class FormView:
         return self.values.get(name, ())
 
     def errors(self, name: str) -> tuple[Diagnostic, ...]:
-        """Findings at a field, the worst first."""
+        """Returns a field's findings, most severe first."""
         return tuple(finding for finding in self.findings if finding.flag == name)
 
     def is_valid(self, name: str) -> bool:
-        """Tells if a field is filled in without errors."""
+        """Returns whether a field is filled in and has no errors."""
         return bool(self.list(name)) and not any(f.severity is Severity.ERROR for f in self.errors(name))
 
     def once(self, name: str, make: Callable[[], Any]) -> Any:
@@ -137,28 +137,28 @@ def no_line(_: FormView) -> None:
 
 @dataclass(frozen=True, slots=True)
 class FieldSpec:
-    """The additions of a form to one field; all else comes from the flag table."""
+    """A form's customisation of one field; everything else comes from the flag table."""
 
     label: str = ""
-    """Empty: the flag's name in words."""
+    """Defaults to a label derived from the flag's name."""
     about: str = ""
-    """Explanation behind the flag's own help."""
+    """Extra help, shown after the flag's own."""
     verdict: Verdict = no_line
     """Right of the value: ``✓ free``."""
     below: Verdict = no_line
     offer: Callable[[FormView], FieldOffer | None] = no_line
     suggest: Callable[[FormView, str], Sequence[Candidate]] | None = None
-    """Completions of the typed text, in place of the flag's own."""
+    """Completions for the typed text, replacing the flag's own."""
     choices: Callable[[FormView], Sequence[Candidate]] | None = None
-    """Closed choices, taken with ``← →``, in place of the flag's own."""
+    """Fixed choices, selected with ``← →``, replacing the flag's own."""
     fixed: str = ""
-    """Why the field cannot be changed, as a sentence."""
+    """Why the field is read-only; empty if it is editable."""
     required: bool = True
-    """False for a needed argument in whose place another field may be filled in."""
+    """False for a required argument that another field can replace."""
     placeholder: str = ""
-    """Stands for an argument in checks while it is empty."""
+    """Substitute for an empty argument during validation."""
     lines: bool = False
-    """True for a text of several lines, which the user's own editor opens too."""
+    """True for multi-line text, which can also be opened in the user's editor."""
     section: Section = Section.BASIC
     """The section of an argument that is not essential."""
 
@@ -187,7 +187,7 @@ class ExtraFields:
     locate: Callable[[FormView, Diagnostic], Diagnostic] = _same_finding
     """Moves a finding from the flag to the extra field that its value came from."""
     into: Callable[[Values, Request], Request] = _same_request
-    """Puts values into the request that no flag takes."""
+    """Adds values that have no flag to the request."""
 
 
 def _seen_from_node(view: FormView) -> Snapshot:
@@ -196,7 +196,7 @@ def _seen_from_node(view: FormView) -> Snapshot:
 
 @dataclass(frozen=True, slots=True)
 class TargetEngine:
-    """The engine that gets the request, where that may be another node's."""
+    """The engine that receives the request, which may be on another node."""
 
     node: Callable[[FormView], str] = lambda _: ""
     """Node ID; empty for the engine that the program is connected to."""
@@ -206,7 +206,7 @@ class TargetEngine:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Editing:
-    """The functions of a form that changes an existing object."""
+    """Callbacks of a form that edits an existing object."""
 
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]]
     """The update that turns the original into the fields' values."""
@@ -219,7 +219,7 @@ class Editing:
     key_of: Callable[[Request, Snapshot], Key | None] | None = None
     """The object that such a line names."""
     rebase: Callable[[FormView, Any, int], Original] | None = None
-    """The original anew from the present (spec, version), after a concurrent change."""
+    """Rebuilds the original from the current (spec, version) after a concurrent change."""
 
 
 def _no_side(_: FormView, cells: int) -> Sequence[Line]:
@@ -236,22 +236,22 @@ def _no_findings(_: FormView) -> Sequence[Diagnostic]:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class FormSpec:
-    """Form of a verb; equal to itself only."""
+    """Declaration of a verb's form; compared by identity."""
 
     id: str
-    """``service-create``: the argument of its place."""
+    """``service-create``: the argument of its location."""
     verb: AnyVerb
     title: str
-    """The last step of its path: ``new service``."""
+    """The last breadcrumb: ``new service``."""
     view: str
     """The list it belongs to: ``services``."""
     button: str
     """``Create``."""
     essentials: tuple[str, ...]
-    """Fields of the first page, in order. All needed arguments must be among them."""
+    """Fields of the first page, in order. Must include all required arguments."""
     fields: Mapping[str, FieldSpec] = field(default_factory=dict)
     sections: Mapping[Section, str] = field(default_factory=dict)
-    """Titles of sections that are not called as usual."""
+    """Overrides for section titles."""
     hidden: frozenset[str] = frozenset()
     """Flags without a field."""
     first: str = ""
@@ -259,29 +259,31 @@ class FormSpec:
     extra: ExtraFields = ExtraFields()
     engine: TargetEngine = TargetEngine()
     side: Callable[[FormView, int], Sequence[Line]] = _no_side
-    """The right column at a width in cells."""
+    """Draws the side panel at a width in cells."""
     checks: Callable[[FormView], Sequence[Diagnostic]] = _no_findings
-    """Findings beside those of ``backends.change.plan``."""
+    """Findings in addition to those of ``backends.change.plan``."""
     compiled: Callable[[Any, CommandEnvironment], object] = lambda *_: None
-    """Compiles the verb's request as far as that needs no engine. Raises ``BadCommand`` with all that is wrong: checks
-    alone would report only the first."""
+    """Compiles the request as far as possible without an engine.
+
+    Raises ``BadCommand`` with all errors; the checks alone would report only the first.
+    """
     gather: Callable[[Cluster, tuple[Key, ...]], Awaitable[Gathered]] | None = None
-    """Asks the engine when the form opens. May raise ``BackendError``."""
+    """Queries the engine when the form opens. May raise ``BackendError``."""
     done: Callable[[FormView, Outcome], Location] | None = None
-    """The place to show afterwards; ``None``: the object in ``view``."""
+    """The location to open afterwards; defaults to the object in ``view``."""
     follow_up: Callable[[FormView], Request | None] = _no_follow_up
-    """A change that is planned and asked about once this one has gone well to its end."""
+    """A change to plan and confirm after this one has succeeded."""
     editor: bool = False
-    """True where the user's own editor opens first, with the text of the form."""
+    """True if the user's editor opens first, with the form's text."""
     edit: Editing | None = None
     """Set where the form changes an existing object."""
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]] | None = None
-    """Makes what is sent of the fields' request, where a form that creates something sends more than that."""
+    """Builds the final request, for a create form that sends more than the fields' request."""
     for_cluster: Callable[[FormSpec, Snapshot], FormSpec] = lambda spec, _: spec
-    """Adds the fields that depend on what is there when the form opens: one for each node."""
+    """Adds fields that depend on the cluster when the form opens, such as one per node."""
 
     async def gathered(self, cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-        """The answers of ``gather``; ``Gathered.problem`` says why there are none."""
+        """Runs ``gather``; errors are returned in ``Gathered.problem``."""
         assert self.gather is not None
         try:
             return await self.gather(cluster, scope)

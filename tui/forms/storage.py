@@ -23,7 +23,7 @@ def _without_node(values: Values) -> Values:
 
 
 async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Begins with the node that it was opened for."""
+    """Prefills the node that the form was opened for."""
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None or node.id == cluster.snapshot.node_id:
         return Gathered()
@@ -31,7 +31,7 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 
 def _done(view: FormView, outcome: Outcome) -> Location:
-    """The list with the cursor on the new volume or image."""
+    """Returns the list location with the cursor on the new volume or image."""
     node_id = facts.node_id(view) or view.ctx.snapshot.node_id
     kind = Kind.IMAGE if view.spec is PULL else Kind.VOLUME
     id = nested(outcome.responses[0], "Image") if kind is Kind.IMAGE else "".join(outcome.ids[:1])

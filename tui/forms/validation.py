@@ -1,4 +1,4 @@
-"""Errors and warnings of a form, field by field, while it is typed."""
+"""Validates a form while it is typed, field by field."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tui.forms.fields import Field, Shape, all_fields
 from tui.forms.spec import FormView, Values
 from tui.forms.values import BuildResult, build
 
-#: Attempts to find further errors by leaving out fields that cannot be compiled.
+#: Maximum number of passes that look for more errors by dropping the fields that failed.
 _ROUNDS = 6
 
 
@@ -26,24 +26,24 @@ class Validation:
     """The request of a form and its errors."""
 
     view: FormView
-    """The judged view with request and findings, whose flags are names of fields."""
+    """The validated view with its request and findings, whose flags are field names."""
     request: Request | None
     """The request to send; ``None`` while there are errors."""
     line: str
-    """The equal docker command, errors included."""
+    """The equivalent docker command, including invalid values."""
     missing: tuple[str, ...]
-    """Needed fields that are empty."""
+    """Required fields that are empty."""
     rows: Mapping[tuple[str, int], Diagnostic]
-    """Errors of single values in a list: (field, number of the value)."""
+    """Errors of single list values, by (field, index of the value)."""
 
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
-        """Findings that keep the form from being sent."""
+        """Findings that block submitting the form."""
         return tuple(f for f in self.view.findings if f.severity is Severity.ERROR)
 
 
 def validate(view: FormView) -> Validation:
-    """Judges the values of a view."""
+    """Validates the values of a view."""
     spec, fields = view.spec, all_fields(view.spec)
     rows = {(name, number): finding for name, number, finding in _bad_values(view, fields)}
     diagnostics = list(rows.values())
@@ -76,7 +76,7 @@ def validate(view: FormView) -> Validation:
             diagnostics += _checked(view, checked, whole, fields)
     diagnostics += [_at_field(finding, fields) for finding in spec.checks(view)]
     diagnostics += [_at_field(as_diagnostic(error), fields) for error in refused]
-    # Each once, the worst first, else in the order found.
+    # Deduplicate; most severe first, otherwise in the order found.
     findings = tuple(sorted(dict.fromkeys(diagnostics), key=lambda finding: -finding.severity))
     missing = tuple(name for name in fields if name in whole.missing)
     node = view.ctx.snapshot.nodes.get(spec.engine.node(view))
@@ -134,7 +134,7 @@ def _not_a_choice(field: Field, text: str) -> FlagError | None:
 
 
 def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, tuple[str, ...]]:
-    """Returns the values without some fields, which an edit resets to what was read."""
+    """Returns the values without some fields; an edit form resets those to their original values."""
     reset = set(names)
     remaining = {name: texts for name, texts in values.items() if name not in reset}
     if view.original is not None:
@@ -143,7 +143,7 @@ def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, 
 
 
 def _checked(view: FormView, request: Request, whole: BuildResult, fields: Mapping[str, Field]) -> list[Diagnostic]:
-    """Returns the findings of ``backends.change.plan`` but those about placeholders."""
+    """Returns the findings of ``backends.change.plan``, except those about placeholders."""
     before = after = None
     if view.spec.edit is not None and view.spec.edit.specs is not None and view.request is not None:
         specs = view.spec.edit.specs(view, view.request)
@@ -165,7 +165,7 @@ def _at_field(finding: Diagnostic, fields: Mapping[str, Field]) -> Diagnostic:
 
 
 def field_name(flag: str, fields: Mapping[str, Field]) -> str:
-    """Finds the field of a flag or argument; empty where there is none."""
+    """Returns the field name for a flag or argument; empty if there is none."""
     if flag in fields:
         return flag
     for ending in ("-add", "-rm"):
@@ -176,7 +176,7 @@ def field_name(flag: str, fields: Mapping[str, Field]) -> str:
 
 
 def _line(request: Request | None, whole: BuildResult, fields: Mapping[str, Field]) -> str:
-    """Writes the docker command as the CLI's usage names empty arguments, without secrets."""
+    """Renders the docker command without secrets; empty arguments appear as in the CLI's usage."""
     if request is None:
         return ""
     text = render(request)

@@ -1,4 +1,4 @@
-"""Field values as a request and back, with the verb's own parsers."""
+"""Converts field values to a request and back, using the verb's own parsers."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ from tui.forms.spec import FormSpec, Values
 
 @dataclass(frozen=True, slots=True)
 class BuildResult:
-    """A request, or why the values make none."""
+    """A request, or the errors that prevent one."""
 
     request: Request | None
     errors: tuple[FlagError, ...] = ()
     missing: frozenset[str] = frozenset()
-    """Needed arguments that are empty; their placeholders stand in the request."""
+    """Required arguments that are empty; the request contains their placeholders."""
 
 
 def build(spec: FormSpec, values: Values) -> BuildResult:
-    """Makes the request of the verb for these values. Texts of flags stand in it as typed, right or wrong."""
+    """Builds the verb's request from field values. Flag values are included as typed, even if invalid."""
     args: list[str] = []
     missing: set[str] = set()
     flag_values = spec.extra.to_flags(values)
@@ -77,9 +77,9 @@ class PastedCommand:
 
 
 def pasted_line(text: str, environment: CommandEnvironment | None = None) -> PastedCommand | None:
-    """Returns a pasted text as a docker command that changes something, right or wrong; ``None`` for any other text.
+    """Parses pasted text as a mutating docker command, valid or not; ``None`` for any other text.
 
-    ``docker`` must be said: a value may begin with any word.
+    The word ``docker`` is required, because a field value can start with any word.
     """
     words = first_command(text)
     whole = docker_words(words)

@@ -1,4 +1,4 @@
-"""The rows that are always there: row 0, the tabs with the last outcome, the keys. Draws them when they differ."""
+"""The permanent bars: header, tab bar with the status message, and footer. Each is redrawn only when it changes."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from tui.widgets.bar import Bar
 if TYPE_CHECKING:
     from textual.timer import Timer
 
-#: Seconds that an outcome stands.
+#: Seconds for which a status message is shown.
 STATUS_SECONDS = 4.0
 
 
 class Chrome:
-    """Belongs to one main screen."""
+    """Header, tab bar and footer of the main screen."""
 
     def __init__(self, screen: ScreenUi) -> None:
         self._screen = screen
@@ -39,13 +39,13 @@ class Chrome:
         self._seen_events = 0
 
     def update(self, ctx: RenderContext) -> None:
-        """All rows anew."""
+        """Redraws all bars."""
         self._header(ctx)
         self._tabs()
         self.footer()
 
     def frame(self, frame: Frame) -> None:
-        """Row 0 where a frame may concern it; the keys, since what applies may have changed."""
+        """Updates the header and the footer if the frame's changes may affect them."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
             self._header(frame.ctx)
@@ -53,18 +53,18 @@ class Chrome:
             self.footer()
 
     def tick(self, ctx: RenderContext) -> bool:
-        """Updates the seconds in row 0."""
+        """Updates the timers in the header. Returns whether they need further ticks."""
         state = states.state_of(ctx.snapshot)
         self._header(ctx)
         return state in (ScreenState.CONNECTING, ScreenState.STALE, ScreenState.UNREACHABLE, ScreenState.DENIED)
 
     def clear(self) -> None:
-        """Another session: nothing of the last one stays."""
+        """Resets all state for a new session."""
         self._tally = Tally()
         self._status = ()
         self._seen_events = 0
 
-    # Row 0
+    # Header
 
     def _header(self, ctx: RenderContext) -> None:
         screen = self._screen
@@ -78,10 +78,10 @@ class Chrome:
         )
         self.context_bar.show(content.left, content.right, base=content.base)
 
-    # Row 1
+    # Tab bar
 
     def show_status(self, text: str, *, done: bool = True) -> None:
-        """Words at the right end of the tabs for a few seconds; what was ``done`` has a check before it."""
+        """Shows a message at the right of the tab bar for a few seconds, with a check mark if ``done``."""
         self._status = line((f" {sym('check')} " if done else " ", "ok"), (text, "strong bold" if done else ""), " ")
         self._draw_status()
         if self._timer is not None:
@@ -107,10 +107,10 @@ class Chrome:
         right = [BarItem(self._status)] if self._status else []
         self.tab_bar.show(tab_items(active, screen.size.width), right)
 
-    # The last row
+    # Footer
 
     def footer(self) -> None:
-        """The keys of the focused pane; or the line being typed."""
+        """Shows the key hints of the focused pane, or the line being typed."""
         screen = self._screen
         if screen.command.is_open:
             screen.command.show_line(self.footer_bar)
@@ -131,7 +131,7 @@ class Chrome:
         width = screen.size.width
         first: Line = ()
         if states.state_of(screen.ctx.snapshot) is ScreenState.STALE:
-            # The key that reconnects comes first; the others go on working on what is known.
+            # The reconnect key comes first; the other keys keep working on cached data.
             first = line(" ", titles.keys((screen.keymap.key("refresh"), "try now")), "  ")
             width -= sum(len(text) for text, _ in first)
         row = footer(screen.keymap, context, width, kind=kind, pane=page.pane)
@@ -139,20 +139,20 @@ class Chrome:
 
 
 def _tab_of(view: str, outer: Kind | None) -> str:
-    """The tab that is lit: of a drill-down and of a page the one it began in."""
+    """Returns the tab to highlight. For a drill-down or a page, that is the tab it was opened from."""
     if outer is not None and f"{outer.value}s" in VIEWS:
         return f"{outer.value}s"
     return "topology" if view == "traffic" else view
 
 
 def _list_of(form: str) -> str:
-    """The tab of a form that makes something: ``network-create`` is of the networks, what is of the swarm of nodes."""
+    """Returns the tab of a create form: networks for ``network-create``, nodes for swarm forms."""
     noun = form.partition("-")[0]
     return f"{noun}s" if f"{noun}s" in VIEWS else "nodes"
 
 
 def only_kind(view: str, snapshot: Snapshot) -> Kind | None:
-    """The kind of all rows of a view, where they are of one."""
+    """Returns the kind of a view's rows, or ``None`` if they are mixed."""
     if view == "stacks":
         return Kind.PROJECT if is_plain(snapshot) else Kind.STACK
     kinds = VIEWS[view].kinds if view in VIEWS else frozenset()
@@ -160,7 +160,7 @@ def only_kind(view: str, snapshot: Snapshot) -> Kind | None:
 
 
 def _clickable(row: Line) -> list[BarItem]:
-    """The keys of a footer line as items: a key (bold) and the word behind it are clicked as one."""
+    """Splits a footer line into items; a key (bold) and its label form one click target."""
     items: list[BarItem] = []
     key = ""
     for text, style in row:

@@ -1,4 +1,4 @@
-"""The terminal driver: the skeleton frame stays until the app paints over it, and only what differs is sent."""
+"""Terminal driver that keeps the skeleton on screen until the app paints over it, and sends only changed cells."""
 
 from __future__ import annotations
 
@@ -19,47 +19,49 @@ from tui.terminal.memory import ScreenMemory
 from tui.terminal.working import BusyIndicator
 
 _ALTERNATE, _PRIMARY = "\x1b[?1049h", "\x1b[?1049l"
-#: Around a frame, so that terminals show it in one go.
+#: Synchronized output: wraps a frame so that terminals show it atomically.
 _SYNC_START, _SYNC_END = "\x1b[?2026h", "\x1b[?2026l"
-#: Seconds after a key at which it is looked whether it is done: not before its effect was written.
+#: Seconds after a key press before checking whether it was handled, so that its effect is written first.
 _KEY_CHECK_DELAY = 0.005
-#: Seconds for which the frames of a new page are gathered at most, and between two looks whether it is complete.
+#: Maximum seconds for which a new page's frames are batched, and the interval for polling whether it is complete.
 _MAX_BATCH_TIME, _BATCH_POLL = 0.08, 0.002
-#: Seconds of output that may be on their way over a slow link: one page, so that a key after it need not wait where the
+#: Seconds of output that may be in flight on a slow link. That is about one page, so the next key is not delayed if the
 #: link is faster than ``rate``.
 _MAX_IN_FLIGHT = 1.0
-#: Seconds between two looks at a long backlog.
+#: Seconds between polls of a long backlog.
 _BACKLOG_POLL = 0.02
 _FRAME = re.compile(r"\x1b\[\d+;\d+H")
-#: The pointer's shape, the clipboard, a bell, modes: these leave the cells alone.
+#: Pointer shape, clipboard, bell and modes: sequences that do not change any cell.
 _HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
 
 
 class FrameDriver(HandoverDriver):
-    """Does not enter the alternate screen a second time, which would clear what the skeleton drew; of frames it
-    writes what the terminal does not show already."""
+    """Writes only the parts of a frame that the terminal does not already show.
+
+    Does not enter the alternate screen a second time, which would clear the skeleton.
+    """
 
     left = False
-    """Whether the alternate screen has been left, by the last word written about it."""
+    """Whether the last screen switch written was the one that leaves the alternate screen."""
     _entered = False
     _supports_sync = False
-    """Whether the terminal knows ``_SYNC_START``."""
+    """Whether the terminal supports synchronized output."""
 
     held = False
-    """Whether frames are dropped: the first picture stays until the app's own is complete."""
+    """Whether frames are dropped, so that the first paint stays until the app's own frame is complete."""
     _revealing = False
 
     rate = float("inf")
-    """Bytes a second that the link takes. Frames that come faster are sent as one, so that few queue up on the way."""
+    """Link throughput in bytes per second. Frames that arrive faster are merged, so that few queue up."""
     behind = False
-    """Whether frames wait for SSH to deliver earlier ones: the terminal does not show what the app does."""
+    """Whether frames are waiting for SSH to deliver earlier ones, so that the terminal lags behind the app."""
     _free_at = _batch_until = 0.0
-    """Times until which the link is taken, and until which a new page may be waited for."""
+    """Time until which the link is busy, and deadline for a new page to finish painting."""
     _next: asyncio.TimerHandle | None = None
 
     @cached_property
     def memory(self) -> ScreenMemory:
-        """The cells on the terminal."""
+        """The cells that the terminal currently shows."""
         return ScreenMemory()
 
     @cached_property
@@ -71,8 +73,10 @@ class FrameDriver(HandoverDriver):
         return BusyIndicator(super().write)
 
     def send_message(self, message: Message) -> None:
-        """Posts to the app from any thread, and looks out for the effect of a key. Textual's own makes a task and two
-        futures for each."""
+        """Posts a message to the app from any thread, and watches for a key's effect.
+
+        Textual's implementation creates a task and two futures per message.
+        """
         if isinstance(message, (Key, Paste)) and not self.held:
             self._working.on_key()
             self._loop.call_soon_threadsafe(self._post_input, message)
@@ -85,28 +89,30 @@ class FrameDriver(HandoverDriver):
 
     def input_paused(self) -> None:
         if self._working.show_if_due(self._app.size.width):
-            # The call of ``_typed`` may be lost: a screen that closes, as the palette does, drops its calls.
+            # The callback from ``_post_input`` may be lost: a closing screen, such as the palette, drops its callbacks.
             self._loop.call_soon_threadsafe(self._app.call_after_refresh, self._key_done)
 
     def _key_done(self) -> None:
         if self._next is not None and self._loop.time() >= self._free_at:
-            self._loop.call_later(_KEY_CHECK_DELAY, self._key_done)  # its page is still being gathered
+            self._loop.call_later(_KEY_CHECK_DELAY, self._key_done)  # its page is still being batched
         elif self._working.key_done():
             self.memory.forget_row(1)
             paint_row(self._app.screen, 0)
 
     def reveal(self, over_first_paint: bool) -> None:
-        """Ends ``held``. Over a first picture that is ``standing``, nothing is erased for the next frame."""
+        """Ends ``held``. With ``over_first_paint``, nothing is erased before the next frame."""
         self.held, self._revealing = False, over_first_paint
 
     def batch_frames(self) -> None:
-        """Sends the next frames as one: Textual paints a new page up to four times before it stands."""
+        """Merges the next frames into one: Textual paints a new page up to four times before it settles."""
         if self._next is None:
             self._batch_until = self._loop.time() + _MAX_BATCH_TIME
 
     def write(self, data: str) -> None:
-        """Writes a frame as far as it is new, anything else as it is; except the first entry into the alternate
-        screen."""
+        """Writes the changed part of a frame, and any other data unchanged.
+
+        The first switch to the alternate screen is dropped.
+        """
         if data in (_SYNC_START, _SYNC_END):
             self._supports_sync = True
         elif _FRAME.match(data):
@@ -127,7 +133,7 @@ class FrameDriver(HandoverDriver):
             super().write(data)
 
     def _send(self) -> None:
-        """Sends the frames noted, or looks again when they may be due."""
+        """Sends the pending frames, or reschedules itself for when they may be due."""
         self._next, now = None, self._loop.time()
         if self.left:
             return
@@ -145,7 +151,7 @@ class FrameDriver(HandoverDriver):
             super().write(_SYNC_START + new + _SYNC_END if self._supports_sync else new)
 
     def start_application_mode(self) -> None:
-        """Also hears of a window that is back at its size before anybody looked: the terminal may have cut its rows."""
+        """Also handles a window that was resized and restored unnoticed: the terminal may have truncated its rows."""
         super().start_application_mode()
         app_handler = signal.getsignal(signal.SIGWINCH)
 
@@ -162,6 +168,6 @@ class FrameDriver(HandoverDriver):
             self._repaint()
 
     def resume_application_mode(self) -> None:
-        """Somebody else drew on the terminal meanwhile."""
+        """Invalidates the screen memory, since another program has drawn on the terminal."""
         self.memory.forget()
         super().resume_application_mode()

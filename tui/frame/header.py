@@ -1,4 +1,4 @@
-"""Row 0: whose swarm this is, how it stands with its managers, what is wrong, how fresh that is; the tabs. Pure."""
+"""Content of the header (context, quorum, problem counts, connection status) and of the tab bar. Pure."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from tui.text.span import Line, Span, line
 if TYPE_CHECKING:
     from tui.frame.session import Mark, Session
 
-#: From here on row 0 has words; below, it has signs and figures.
+#: Minimum width at which the header uses words instead of only symbols and numbers.
 WIDE_HEADER = 140
 _SYMBOLS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
 
 
 class Banner(Struct, frozen=True):
-    """The fields of a ``Session`` that row 0 shows, for the time before there is one."""
+    """The ``Session`` fields that the header shows, for use before a session exists."""
 
     context: str
     endpoint: str
@@ -37,16 +37,16 @@ class Banner(Struct, frozen=True):
 
 
 class Header(Struct, frozen=True):
-    """Row 0 as it is to be shown."""
+    """Content of the header bar."""
 
     left: tuple[BarItem, ...]
     right: tuple[BarItem, ...]
     base: str
-    """Style below it: ``on_prodbar`` in a context marked production."""
+    """Background style: ``on_prodbar`` in a context marked as production."""
 
 
 def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width: int, *, events: str = "") -> Header:
-    """Row 0 at a width in cells. ``events`` is what the folded events strip would say, or empty."""
+    """Builds the header for a width in cells. ``events`` is the summary of the collapsed events strip, or empty."""
     wide = width >= WIDE_HEADER
     gap = "   " if wide else "  "
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
@@ -67,7 +67,7 @@ def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width:
 
 
 def _pending_items(ctx: RenderContext, wide: bool) -> list[BarItem]:
-    """``▲ Restart web? waits  A opens``, ``▲ 3 logins wait  A opens`` and ``ssh 5 of 7``."""
+    """Returns the items for pending joins, confirmations and logins, and the ``ssh 5 of 7`` counter."""
     out: list[BarItem] = []
     if ctx.joining:
         what = f"join of {ctx.joining[0]} pending" if wide and len(ctx.joining) == 1 else "join pending"
@@ -91,8 +91,9 @@ def _pending_items(ctx: RenderContext, wide: bool) -> list[BarItem]:
 
 
 def chips(session: Session | Banner, *, short: bool) -> list[Line]:
-    """DEMO, PRODUCTION or STAGING, READ-ONLY, and whether that is for a configuration that is wrong, as far as they
-    hold; each with a space behind it."""
+    """Returns the badges that apply (DEMO, PRODUCTION or STAGING, INVALID CONFIG, READ-ONLY), each followed by a
+    space.
+    """
     out: list[Line] = []
     if session.demo:
         out.append(line((" DEMO ", "onaccent on_accent bold"), " "))
@@ -108,7 +109,7 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
 
 
 def connection_status(ctx: RenderContext, session: Session | Banner, state: ScreenState) -> Line:
-    """The right end: live, stale since when, connecting for how long."""
+    """Returns the right end of the header: live, or how long the connection has been stale or connecting."""
     link = ctx.snapshot.link
     match state:
         case ScreenState.LIVE if link.problem:
@@ -179,7 +180,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     row = _quorum(ctx, wide)
     if row:
         out.append(BarItem(line(row, gap), "overview"))
-    # A count with something wrong in it outlasts the name of this node, one without goes before.
+    # When space runs out, a count with problems is dropped after this node's name, a healthy count before it.
     if snapshot.nodes:
         drop = 5 if counts.nodes else 2
         out.append(BarItem(line(_count("nodes", len(snapshot.nodes), counts.nodes, wide), gap), "nodes", drop))
@@ -190,7 +191,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
 
 
 def _partial_failure(ctx: RenderContext, gap: str) -> list[BarItem]:
-    """Names what the engine fails to answer although it is connected: lists of that are as of its last answer."""
+    """Returns the item naming the requests that fail although the engine is connected. The affected lists are stale."""
     problem = states.as_clause(ctx.snapshot.link.problem)
     return [BarItem(line((f"{sym('look')} ", "warn"), (problem, "warn"), gap))] if problem else []
 
@@ -237,12 +238,12 @@ def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wi
 
 
 def folded_events(new: int) -> str:
-    """Counts the events that came since the strip was last seen, for row 0 where the strip has no room."""
+    """Returns the number of unseen events, for the header when there is no room for the events strip."""
     return plural(new, "new", "new") if new else ""
 
 
 def tab_items(active: str, width: int) -> list[BarItem]:
-    """Row 1: the tabs, with that of the view ``active`` lit."""
+    """Returns the items of the tab bar, with the ``active`` view highlighted."""
     items: list[BarItem] = [BarItem(((" ", ""),))]
     for view, key, label, on in tabs.tab_labels(active, width):
         short = label == "…"

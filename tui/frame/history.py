@@ -1,4 +1,4 @@
-"""History of places: the way back and forward, and the last place of each view."""
+"""Navigation history: back, forward, and the last location of each view."""
 
 from __future__ import annotations
 
@@ -8,33 +8,33 @@ from tui.locations import Location
 
 _TABS = frozenset(view[0] for view in (*TABS, *MORE))
 
-#: Steps that are kept; older ones are forgotten.
+#: Maximum number of history entries.
 LIMIT = 100
 
 
 class History:
-    """Places seen, as a browser keeps them: going somewhere new forgets what was forward."""
+    """Browser-style history: going to a new location discards the forward entries."""
 
     def __init__(self, start: Location) -> None:
         self._steps = [start]
         self._index = 0
         self._by_view: dict[str, Location] = {}
         self.last: Location | None = None
-        """The place before this one, whichever way one came."""
+        """The previously shown location, however it was left."""
         self.remember(start)
 
     @property
     def location(self) -> Location:
-        """Place that is shown."""
+        """The current location."""
         return self._steps[self._index]
 
     def amend(self, location: Location) -> None:
-        """Replaces where the user is (its cursor, filter or order changed); leaves no step."""
+        """Replaces the current location (after a cursor, filter or sort change) without adding an entry."""
         self._steps[self._index] = location
         self.remember(location)
 
     def go(self, location: Location) -> None:
-        """A step to a new place."""
+        """Pushes a new location."""
         self.last = self.location
         del self._steps[self._index + 1 :]
         self._steps.append(location)
@@ -43,7 +43,7 @@ class History:
         self.remember(location)
 
     def walk(self, step: int) -> Location | None:
-        """Moves along the steps, -1 back or +1 forward; ``None`` at the end."""
+        """Moves back (-1) or forward (+1). Returns ``None`` at either end."""
         index = self._index + step
         if not 0 <= index < len(self._steps):
             return None
@@ -53,13 +53,15 @@ class History:
         return self.location
 
     def last_in_view(self, view: str) -> Location:
-        """The place a view was last left at: its order, filter and cursor, but none of what was drilled into."""
+        """Returns a view's last top-level location, with its sort order, filter and cursor."""
         return self._by_view.get(view, Location(view))
 
     def parent(self) -> Location | None:
-        """Returns the place one level up, ``None`` at the top. Out of a page, or a list without a tab: the step before
-        it. Out of a list that was drilled into: the last step that lies less deep, else the list that the last object
-        of its path stands in."""
+        """Returns the location one level up, or ``None`` at the top.
+
+        For a page or a list without a tab, that is the previous entry. For a drill-down, it is the latest shallower
+        entry, or else the list that contains the last object of its scope.
+        """
         current = self.location
         if current.view in PAGE_IDS or current.argument or (not current.scope and current.view not in _TABS):
             return self._steps[self._index - 1] if self._index else Location("overview")
@@ -72,13 +74,13 @@ class History:
         return Location(f"{last.kind.value}s", tuple(outer), cursor=last)
 
     def go_up(self, location: Location) -> None:
-        """To ``place`` as a step back where it is the one before, else as a new step."""
+        """Goes back if ``location`` is the previous entry, otherwise pushes it."""
         if self._index and self._steps[self._index - 1] == location:
             self.walk(-1)
         else:
             self.go(location)
 
     def remember(self, location: Location) -> None:
-        """Notes how a view is shown when it is next opened."""
+        """Stores the location to restore when its view is next opened."""
         if not location.scope and not location.argument:
             self._by_view[location.view] = location

@@ -1,7 +1,7 @@
-"""Keys that are meant for what the screen shows, told from those that were on their way to something else.
+"""Separates keys meant for the current screen from keys that were typed for something else.
 
-A question that comes by itself stands under keys that somebody is typing already. A terminal tells neither when a key
-is let go nor whether it is being held down, so what tells is when keys come.
+An unsolicited prompt can appear while the user is typing. Terminals report neither key release nor key repeat, so
+timing is the only evidence.
 """
 
 from __future__ import annotations
@@ -19,77 +19,79 @@ from tui.locations import Location
 if TYPE_CHECKING:
     from textual import events
 
-#: Seconds without any key, after which the next one is for what has come meanwhile.
+#: Seconds without input after which the next key counts as meant for what has appeared in the meantime.
 IDLE_TIME = 0.5
-#: Seconds within which a key that is held down comes again.
+#: Maximum seconds between two repeats of a held key.
 REPEAT = 0.15
-#: Seconds after a shell or editor ended, or after the last dropped ``^d``, within which a ``^d`` was meant for it.
+#: Seconds after a shell or editor exits, or after the last dropped ``^d``, during which a ``^d`` is ignored.
 EOF_WINDOW = 1.5
-#: ``^d``, and the NUL that Linux makes of one typed while the terminal was between two programs.
+#: ``^d``, and the NUL that Linux turns it into when it is typed while the terminal is between two programs.
 _EOF_KEYS = ("ctrl+d", "ctrl+@")
 
 
 @dataclass(frozen=True, slots=True)
 class KeyOrigin:
-    """The key of which something came."""
+    """The key press that started an operation."""
 
     number: int
-    """Number of keys up to this one."""
+    """Sequence number of the key press."""
     location: Location
-    """Place where it was pressed."""
+    """Location at which the key was pressed."""
 
 
-#: Work that a key begins has it with it: what is begun in a task's context is known to all that it starts.
+#: The key press behind the current task. As a context variable, it is inherited by every task that this one starts.
 KEY_ORIGIN: ContextVar[KeyOrigin | None] = ContextVar("cause", default=None)
 
 
 class ScheduledCall(Protocol):
-    """A call that is due."""
+    """Handle of a scheduled call."""
 
     def cancel(self) -> None:
-        """Drops the call."""
+        """Cancels the call."""
 
 
 class KeyClock:
-    """Clock of the keyboard; tests have their own."""
+    """Clock for key timing; tests substitute their own."""
 
     def now(self) -> float:
-        """Seconds of a steady clock."""
+        """Returns monotonic time in seconds."""
         return time.monotonic()
 
     def event_time(self, event: events.Event) -> float:
-        """Returns the time at which a key or a paste came from the terminal, however long it waited here."""
+        """Returns the time at which a key or paste arrived from the terminal, however long it was queued."""
         return event.time
 
     def call_later(self, seconds: float, call: Callable[[], None]) -> ScheduledCall:
-        """Calls after a while."""
+        """Schedules ``call`` to run in ``seconds``."""
         return asyncio.get_running_loop().call_later(seconds, call)
 
 
 class InputGuard:
-    """The keyboard of one screen."""
+    """Filters the keyboard input of one screen."""
 
     def __init__(self) -> None:
         self.clock = KeyClock()
         self.count = 0
-        """Keys so far."""
+        """Number of keys received so far."""
         self._ignoring_since: float | None = None
         self._last = ("", -math.inf)
-        """The last key, and when it came."""
+        """The last key and its arrival time."""
         self._pause = math.inf
-        """Seconds since the key before the last one, where that was the same."""
+        """Seconds between the last two keys if they were the same key, otherwise infinity."""
         self._pending_call: ScheduledCall | None = None
         self._eof_until = -math.inf
         self._rest, self._rest_until = "", -math.inf
-        """Letters that may follow an answer, and until when."""
+        """Letters that may follow a one-letter answer, and their deadline."""
 
     def interrupt(self) -> None:
-        """Something has the keys now that no key has asked for at this moment."""
+        """Starts ignoring input, because the focus has moved without a key press."""
         self._ignoring_since = self.clock.now()
 
     def accepts(self, event: events.Key | events.Paste) -> bool:
-        """Tells whether a key or a paste is for what has the keys: after an interruption only once the keyboard was
-        still."""
+        """Returns whether a key or paste should be delivered.
+
+        After an interruption, the keyboard must first be idle.
+        """
         now, key = self.clock.event_time(event), getattr(event, "key", "")
         self.count += 1
         self._pause = now - self._last[1] if self._last[0] == key else math.inf
@@ -105,11 +107,11 @@ class InputGuard:
         return True
 
     def terminal_returned(self) -> None:
-        """A shell or an editor has given the terminal back."""
+        """Records that a shell or editor has returned the terminal."""
         self._eof_until = self.clock.now() + EOF_WINDOW
 
     def is_late_eof(self) -> bool:
-        """Tells whether the key that has just come is a ``^d`` for a program that has ended; here it would remove."""
+        """Returns whether the last key is a ``^d`` meant for a program that has exited; here it would mean remove."""
         key, now = self._last
         if key not in _EOF_KEYS or now >= self._eof_until:
             return False
@@ -117,11 +119,13 @@ class InputGuard:
         return True
 
     def expect_rest_of_answer(self, rest: str) -> None:
-        """A dialog was answered by the first letter of a word; ``rest`` and ``enter`` may follow out of habit."""
+        """Records that a dialog was answered with a word's first letter; ``rest`` and ``enter`` may follow out of
+        habit.
+        """
         self._rest, self._rest_until = rest, self._last[1] + IDLE_TIME
 
     def is_rest_of_answer(self) -> bool:
-        """Tells whether the key that has just come continues a ``yes`` or ``no`` that has already answered."""
+        """Returns whether the last key continues a ``yes`` or ``no`` whose first letter already answered a dialog."""
         key, now = self._last
         in_time, self._rest_until = now < self._rest_until, -math.inf
         if in_time and key and key == self._rest[:1]:
@@ -130,8 +134,10 @@ class InputGuard:
         return in_time and key == "enter"
 
     def call_if_fresh_press(self, call: Callable[[], None]) -> None:
-        """Calls if the key that has just come had been let go, and is not the first repeat of one held down. Where
-        another was pressed before it, it was."""
+        """Runs ``call`` if the last key is a fresh press rather than a repeat of a held key.
+
+        A key that follows a different key is always fresh.
+        """
         if self._pause == math.inf:
             call()
         elif self._pause >= IDLE_TIME:

@@ -1,4 +1,4 @@
-"""Interest of a view: what the cluster must keep fresh for it. Pure."""
+"""Computes which data the cluster must keep fresh for a view. Pure."""
 
 from __future__ import annotations
 
@@ -12,29 +12,32 @@ from backends.state.load import history_key
 from tui.locations import Location
 from tui.tables.spec import TableSpec
 
-#: Row 0 counts nodes and services; details name networks, whatever the list.
+#: Needed in every list: the header counts nodes and services, and details show network names.
 ALWAYS = frozenset({Kind.NODE, Kind.SERVICE, Kind.NETWORK})
 
-#: Views that tell how each node is reached, or what all nodes do: they want every node's engine.
+#: Views that need every node's engine: they show each node's connection, or data from all nodes.
 ALL_NODE_VIEWS = frozenset({"nodes", "networks", "endpoints", "events"})
 
-#: Views that count the addresses of networks. Who holds one is known from tasks only: those of each service are
-#: read once, so that a number is not estimated in one view and exact in the next one. They are in ``MOST`` services
-#: at most; of larger swarms it is estimated everywhere until their tasks were read.
+#: Views that count network addresses. Only tasks reveal who holds an address, so each service's tasks are read once;
+#: otherwise a count could be an estimate in one view and exact in the next. With more than ``MAX_SERVICES`` services,
+#: all views show an estimate until the tasks have been read.
 ADDRESS_COUNT_VIEWS = frozenset({"overview", "networks"})
 MAX_SERVICES = 50
-#: Tasks from which a listing of all is so rare that those on screen are asked for separately.
+#: Above this many tasks, full listings are so infrequent that the visible tasks are requested separately.
 MANY_TASKS = 200
 
 
 def interest_of(
     spec: TableSpec[Any], location: Location, visible: Collection[Key], cursor: Key | None, snapshot: Snapshot | None
 ) -> Interest:
-    """Kinds that a list is made of; of services their tasks where they are on screen or under the cursor; of
-    networks their endpoints where they are drilled into or under the cursor."""
+    """Returns what a list needs.
+
+    That is its kinds, the tasks of visible or selected services, and the endpoints of networks that are drilled into or
+    selected.
+    """
     services = {key.id for key in location.scope if key.kind is Kind.SERVICE}
     networks = {key.id for key in location.scope if key.kind is Kind.NETWORK}
-    # The object of a drill-down is needed, too: a container tells its networks.
+    # The drilled-into object is needed too: a container lists its own networks.
     kinds = set(spec.needs | ALWAYS | {key.kind for key in location.scope} & LOCAL_KINDS)
     if services and Kind.TASK in kinds:
         # The tasks of these services are enough: a whole listing may be 10,000 rows.
@@ -45,7 +48,7 @@ def interest_of(
     if snapshot is not None and len(tasks := snapshot.tasks) > MANY_TASKS:
         services |= {tasks[key.id].service_id for key in visible if key.kind is Kind.TASK and key.id in tasks} - {""}
     if location.view == "networks":
-        # Containers of their own hold addresses too, and no other listing tells of them.
+        # Standalone containers hold addresses too, and appear in no other listing.
         kinds.add(Kind.CONTAINER)
     if location.view in ADDRESS_COUNT_VIEWS and snapshot is not None and len(snapshot.services) <= MAX_SERVICES:
         services |= services_without_tasks_read(snapshot)
@@ -56,14 +59,14 @@ def interest_of(
             networks.add(cursor.id)
         elif cursor.kind is Kind.STACK and snapshot is not None:
             services |= {one.id for one in snapshot.services.values() if one.stack == cursor.id}
-    # Other lists compare figures that are no load.
+    # The metrics of other lists are not load metrics.
     load = "cpu" in spec.measures or location.view == "overview"
     tracked = frozenset(history_key(snapshot, key) for key in visible) if load and snapshot is not None else frozenset()
     return Interest(frozenset(kinds), frozenset(services), frozenset(networks), load=load, visible=tracked - {""})
 
 
 def services_without_tasks_read(snapshot: Snapshot) -> frozenset[str]:
-    """Services on networks whose tasks were never read."""
+    """Returns the IDs of the services whose tasks have never been read."""
     if Kind.TASK in snapshot.listed or not snapshot.is_manager:
         return frozenset()
     tasks_by_service = snapshot.tasks_of

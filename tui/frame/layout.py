@@ -1,4 +1,4 @@
-"""Layout of the screen, as a pure function of its size (``design/README.md`` section 4)."""
+"""Screen layout as a pure function of the terminal size."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-#: Sizes of the detail pane, in the order of ``v``.
+#: Sizes of the detail pane, in the order that ``v`` cycles through them.
 DETAIL_SIZES = ("normal", "bigger", "off")
-#: Terminal width from which wide columns come in.
+#: Minimum terminal width for wide columns.
 WIDE = 200
 
 
 class Area(NamedTuple):
-    """Place of a pane on its page, in cells."""
+    """Position and size of a pane on its page, in cells."""
 
     x: int
     y: int
@@ -23,18 +23,20 @@ class Area(NamedTuple):
 
 
 class Layout(Struct, frozen=True):
-    """Sizes in cells. ``detail_width`` is 0 where the detail is not beside the list, ``detail_height`` 0 where
-    it is not below it."""
+    """Pane sizes in cells.
+
+    ``detail_width`` is 0 unless the detail pane is beside the list; ``detail_height`` is 0 unless it is below.
+    """
 
     detail_width: int = 0
     detail_height: int = 0
     events: int = 0
-    """Rows of the events strip without its rule; 0 where it is folded away."""
+    """Rows of the events strip, excluding its rule; 0 if it is collapsed."""
     only_detail: bool = False
-    """The detail has the list's place."""
+    """Whether the detail pane replaces the list."""
     tabs: bool = True
     classes: frozenset[str] = frozenset()
-    """Classes the screen has for it: ``-narrow``, ``-list-over``, ``-wide``, ``-huge``, ``-short``, ``-low``."""
+    """CSS classes of the screen: ``-narrow``, ``-list-over``, ``-wide``, ``-huge``, ``-short``, ``-low``."""
 
 
 def layout(width: int, height: int, detail: str = "normal") -> Layout:
@@ -53,7 +55,7 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
     tabs = height >= 15
     if not tabs:
         classes.add("-low")
-    # Rows 0 and 1 and the keys; what is left holds the panes with their rules.
+    # Subtract the header, tab bar and footer; the rest holds the panes and their rules.
     body = height - 2 - (1 if tabs else 0)
 
     if height >= 40:
@@ -84,10 +86,10 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
 
 
 def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:
-    """Divides the page of a list into its panes (ids ``rule list line detail-rule detail events-rule events``).
+    """Divides a list page into its panes (ids ``rule list line detail-rule detail events-rule events``).
 
-    Beside each other: the list above the events on the left, the line, the detail over the full height. Else one
-    below the other. The list keeps at least three rows: events give way first, then the detail.
+    Side by side, the list and the events are on the left and the detail pane takes the full height. Otherwise the panes
+    are stacked. The list keeps at least three rows: the events shrink first, then the detail pane.
     """
     if width <= 0 or height <= 0:
         return {}
@@ -118,7 +120,7 @@ def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool
     y = 1 + table
     if detail_height:
         areas["detail-rule"] = Area(0, y, width, 1)
-        # Its text stands where that of the list does: one cell further in than beside the line.
+        # Indented by one cell to align its text with the list's.
         areas["detail"] = Area(1, y + 1, width - 1, detail_height)
         y += below
     if events:
@@ -132,22 +134,22 @@ def _fit(wanted: int, room: int) -> int:
 
 
 def joints(areas: Mapping[str, Area]) -> dict[int, str]:
-    """Rows at which rules meet the line beside a list, each with its character."""
+    """Returns the junction character for each row at which a rule meets the vertical divider."""
     return {areas[name].y: joint for name, joint in (("rule", "┬"), ("events-rule", "┤")) if name in areas}
 
 
 def overview_areas(width: int, height: int, findings: int, shape: Layout) -> dict[str, Area]:
-    """Findings as high as they are, up to half of the page; a quarter for the events; the rest between."""
+    """Divides the overview: up to half of the page for findings, a quarter for events, and the rest in between."""
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}
     events = (height // 4 if width >= 120 else max(1, height // 7)) if shape.events else 0
     below = events + 1 if events else 0
     room = height - 1 - below
-    # At least as high as the sentence that all is well; one row to breathe.
+    # At least as high as the all-clear message, plus one row of padding.
     rows = max(findings, 3) + (1 if height >= 30 else 0)
     table = min(rows, max(3, room // 2))
     body = room - table
-    # The list's first row would be the titles of its columns. It has none: the rule lies there.
+    # The list has no column titles, so the rule covers its first row.
     areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, table + 1)}
     if body > 0:
         areas["body"] = Area(0, 1 + table, width, body)

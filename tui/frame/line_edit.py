@@ -1,7 +1,7 @@
-"""Line of text being typed: a value and the keys that change it, without any widget.
+"""Line editor as an immutable value, without a widget.
 
-The keys are those of readline and of Docker's users' shells: ``ctrl+a/e`` ends, ``ctrl+u/k`` cuts to either end,
-``ctrl+w`` cuts a word, arrows by character, with ``ctrl`` by word.
+Uses readline keys: ``ctrl+a/e`` go to the start or end, ``ctrl+u/k`` delete to the start or end, ``ctrl+w`` deletes a
+word, arrows move by character, or by word with ``ctrl``.
 """
 
 from __future__ import annotations
@@ -13,20 +13,19 @@ from msgspec.structs import replace
 
 
 def is_printable(text: str) -> bool:
-    """Tells whether all characters are those of a text: what can be seen, and every kind of space (``alt+space`` types
-    one that does not break)."""
+    """Returns whether every character is printable or a space of any kind (``alt+space`` types a no-break space)."""
     return text.isprintable() or all(one.isprintable() or unicodedata.category(one) == "Zs" for one in text)
 
 
 class LineEdit(Struct, frozen=True):
-    """Text and the place of the cursor in it (0 is before the first character)."""
+    """Text and cursor position (0 is before the first character)."""
 
     text: str = ""
     cursor: int = 0
 
     @classmethod
     def of(cls, text: str) -> LineEdit:
-        """Text with the cursor behind it."""
+        """Returns ``text`` with the cursor at its end."""
         return cls(text, len(text))
 
     @property
@@ -35,22 +34,22 @@ class LineEdit(Struct, frozen=True):
         return self.text[: self.cursor], self.text[self.cursor : self.cursor + 1], self.text[self.cursor + 1 :]
 
     def insert(self, text: str) -> LineEdit:
-        """Puts text in at the cursor; line breaks (of a paste) become spaces, a trailing ``\\`` before one goes."""
+        """Inserts text at the cursor. Pasted line breaks become spaces, and a ``\\`` before a line break is dropped."""
         *before, last = text.replace("\r\n", "\n").replace("\r", "\n").split("\n")
-        # Only one that hides a line break: a typed one is a character like any other.
+        # Only a line continuation is dropped; a typed backslash is an ordinary character.
         flat = " ".join((*(row.removesuffix("\\") for row in before), last))
         return self._put((flat if last else flat.rstrip(" ")).replace("\t", " "))
 
     def insert_lines(self, text: str) -> LineEdit:
-        """The same for what is read as a shell reads it: line breaks and tabs stay, but for those at the end."""
+        """Inserts shell input, keeping tabs and all line breaks except trailing ones."""
         return self.insert_text(text.rstrip("\r\n"))
 
     def insert_text(self, text: str) -> LineEdit:
-        """The same for a text of several lines: those at the end stay as well."""
+        """Inserts multi-line text, keeping trailing line breaks too."""
         return self._put(text.replace("\r\n", "\n").replace("\r", "\n"))
 
     def to_line(self, by: int) -> LineEdit | None:
-        """The cursor some lines down, or up, at the same place in the line; ``None`` where there is no such line."""
+        """Moves the cursor ``by`` lines down (or up) in the same column. Returns ``None`` if there is no such line."""
         rows = self.text.split("\n")
         number = self.text.count("\n", 0, self.cursor) + by
         if not 0 <= number < len(rows):
@@ -72,7 +71,7 @@ class LineEdit(Struct, frozen=True):
         return LineEdit(self.text[: self.cursor] + allowed + self.text[self.cursor :], self.cursor + len(allowed))
 
     def key(self, key: str, character: str | None) -> LineEdit | None:
-        """Applies a key; ``None`` where it is no editing key."""
+        """Applies a key. Returns ``None`` if it is not an editing key."""
         text, at = self.text, self.cursor
         match key:
             case "left" | "ctrl+b":

@@ -1,4 +1,4 @@
-"""A mapping of a node being edited, as a value: what its fields hold, what is wrong with them, what it comes to."""
+"""Draft of a node's SSH settings: field values, validation and conversion to a configuration entry."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from backends import folders, quoting
 from backends.ssh import names
 from backends.ssh.target import NodeMapping, SshTarget
 
-#: Fields in the order of the form. ``sudo`` and ``name`` are chosen, the others typed.
+#: Fields in form order. ``sudo`` and ``name`` are choices; the others are text.
 FIELDS = ("host", "port", "user", "key", "jump", "socket", "sudo", "name")
-#: Choices of ``sudo``; empty leaves it to the general setting.
+#: Choices for ``sudo``; empty uses the global setting.
 SUDO = ("", "yes", "no")
 
 
 @dataclass(frozen=True, slots=True)
 class MappingDraft:
-    """Mapping as it is typed; an empty field leaves that part to SSH's own configuration."""
+    """A node mapping as typed. An empty field defers to the SSH configuration."""
 
     name: str
     """Name of the entry: the node's host name, or a pattern."""
@@ -35,12 +35,12 @@ class MappingDraft:
         return str(getattr(self, field))
 
     def with_value(self, field: str, value: str) -> MappingDraft:
-        """The same with another value in one field."""
+        """Returns a copy with one field changed."""
         return replace(self, **{field: value})
 
 
 def draft_of(name: str, mapping: NodeMapping | None) -> MappingDraft:
-    """Makes the draft that the form begins with."""
+    """Returns the form's initial draft."""
     if mapping is None:
         return MappingDraft(name)
     return MappingDraft(
@@ -56,7 +56,7 @@ def draft_of(name: str, mapping: NodeMapping | None) -> MappingDraft:
 
 
 def problem(draft: MappingDraft, field: str) -> str:
-    """Says what is wrong with a field, with what would be right; empty where nothing is."""
+    """Returns the validation error of a field, or an empty string."""
     value = draft.value(field)
     if not value:
         return ""
@@ -80,12 +80,12 @@ def problem(draft: MappingDraft, field: str) -> str:
 
 
 def first_problem(draft: MappingDraft) -> str:
-    """The first field that has something wrong; empty where the draft can be saved."""
+    """Returns the first invalid field, or an empty string if the draft can be saved."""
     return next((field for field in FIELDS if problem(draft, field)), "")
 
 
 def mapping(draft: MappingDraft) -> NodeMapping:
-    """Makes the mapping of a draft; raises ``ValueError`` where something is wrong with it."""
+    """Converts a draft to a mapping. Raises ``ValueError`` if it is invalid."""
     invalid_field = first_problem(draft)
     if invalid_field:
         raise ValueError(problem(draft, invalid_field))
@@ -101,7 +101,7 @@ def mapping(draft: MappingDraft) -> NodeMapping:
 
 
 def entry(draft: MappingDraft) -> dict[str, str | int | bool]:
-    """The table of the configuration file; what is empty is left out."""
+    """Returns the TOML table for the configuration file, without empty fields."""
     values: dict[str, str | int | bool] = {}
     for field in ("host", "user", "port", "jump", "key", "socket"):
         if value := draft.value(field):
@@ -112,7 +112,7 @@ def entry(draft: MappingDraft) -> dict[str, str | int | bool]:
 
 
 def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
-    """The entry as it stands in the file; ``same`` where nothing of it is changed."""
+    """Returns the entry's lines as written to the file."""
     rows = [f'[nodes."{draft.name}"]']
     for key, value in entry(draft).items():
         shown = (
@@ -125,7 +125,7 @@ def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
 
 
 def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> str:
-    """The line that reaches the engine by hand in the same way."""
+    """Returns the equivalent ``ssh`` command for reaching the engine manually."""
     args = ["ssh"]
     if draft.key:
         args += ["-i", draft.key]
@@ -141,7 +141,7 @@ def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> st
 
 
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:
-    """Names that the entry may have: the one it has, the node's own, and the pattern of its like (``worker-*``)."""
+    """Returns the possible entry names: the current one, the host name, and a pattern such as ``worker-*``."""
     stem = hostname.rstrip("0123456789")
     pattern = f"{stem}*" if stem and stem != hostname else ""
     return tuple(dict.fromkeys(name for name in (used, hostname, pattern) if name))

@@ -1,4 +1,4 @@
-"""Questions that came by themselves: they wait here until somebody opens them, and never take the keyboard."""
+"""Queue of unsolicited prompts. They wait until the user opens them and never steal the focus."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class QuestionQueue:
-    """Implements ``backends.ssh.questions.Questions`` for a person: each ``ask`` waits until the screen answers."""
+    """Interactive implementation of the SSH ``Questions`` protocol: each ``ask`` waits for the user's answer."""
 
     def __init__(self) -> None:
         self._open: dict[Question, asyncio.Future[str | None]] = {}
@@ -20,11 +20,11 @@ class QuestionQueue:
 
     @property
     def waiting(self) -> tuple[Question, ...]:
-        """Open questions in the order they came."""
+        """Pending questions, oldest first."""
         return tuple(self._open)
 
     async def fetch(self, question: Question) -> str | None:
-        """Waits for an answer; when cancelled nobody wants it any more."""
+        """Waits for an answer. Cancelling withdraws the question."""
         answer: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         self._open[question] = answer
         self.on_change()
@@ -35,7 +35,7 @@ class QuestionQueue:
             self.on_change()
 
     def answer(self, question: Question, text: str | None) -> None:
-        """Gives an answer, ``None`` for "no"; one that nobody wants any more is dropped."""
+        """Answers a question; ``None`` declines it. An answer to a withdrawn question is dropped."""
         answer = self._open.get(question)
         if answer is not None and not answer.done():
             answer.set_result(text)

@@ -1,4 +1,4 @@
-"""Writing what a pane shows to a file of the person's own."""
+"""Saves the content of a pane to a file."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ from tui.widgets.table import ResourceTable
 
 
 def save_text(text: str, name: str, arguments: Sequence[str], now: float) -> tuple[str, bool]:
-    """Writes ``text`` to the path in ``arguments``, else to ``NAME-time`` in the current folder (the home folder
-    where that may not be written). An existing file is never replaced. Only the owner may read it, since logs and
-    specs hold secrets. Answers the sentence to say, and whether it is bad news."""
+    """Writes ``text`` to the path in ``arguments``, or else to ``new_path``.
+
+    Never overwrites a file. Only the owner can read it, since logs and specs contain secrets. Returns the message to
+    show and whether it is an error.
+    """
     if arguments:
         path = Path(folders.expand(" ".join(arguments)))
     else:
@@ -36,7 +38,7 @@ def save_text(text: str, name: str, arguments: Sequence[str], now: float) -> tup
 
 
 def new_path(name: str, now: float) -> Path:
-    """Returns ``NAME-time`` in the current folder, or in the home folder where that may not be written."""
+    """Returns ``NAME-time`` in the current directory, or in the home directory if that is not writable."""
     stem, dot, suffix = re.sub(r"[^\w.-]+", "_", name).strip(".").rpartition(".")
     stamp = time.strftime("%Y%m%d-%H%M%S", time.localtime(now))
     folder = Path.cwd() if os.access(Path.cwd(), os.W_OK) else Path(folders.home())
@@ -44,7 +46,7 @@ def new_path(name: str, now: float) -> Path:
 
 
 def save_list(table: ResourceTable, ctx: RenderContext, arguments: Sequence[str]) -> tuple[str, bool]:
-    """Writes the rows that are shown, whole columns, as tab separated text."""
+    """Writes the shown rows, untruncated, as tab-separated text."""
     spec: Any = table.spec
     rows = [[column.title or column.id for column in spec.columns]]
     for row in table.rows_shown:

@@ -1,4 +1,4 @@
-"""Session: the connection that the user interface shows, handed in from outside with its marks and clock."""
+"""The session: the connection that the UI shows, injected together with its marks and clock."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tui.look.tokens import ColorMode
 if TYPE_CHECKING:
     from backends.joining.connector import HostConnector
 
-    # Read when the first line is typed.
+    # Imported when the first command is typed.
     from tui.actions.line.history import CommandHistory
     from tui.config import AlarmSettings
     from tui.config_nodes import NodeMappings
@@ -28,37 +28,37 @@ Mark = Literal["", "production", "staging"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Session:
-    """Connection and how it is shown. Another context is another session."""
+    """A connection and how it is displayed. Each context has its own session."""
 
     cluster: Cluster
     context: str
-    """Name shown in row 0."""
+    """Name shown in the header."""
     name: str = ""
-    """Docker context or address, as the journal names it; empty is ``context``."""
+    """Docker context or address recorded in the journal; defaults to ``context`` if empty."""
     endpoint: str = ""
-    """Address of the engine, as people write it."""
+    """Engine address for display."""
     mark: Mark = ""
     demo: bool = False
     reason: str = ""
-    """Why the demo was started, as a sentence; empty where it was asked for."""
+    """Message explaining why the demo was started; empty if the user requested it."""
     readonly: bool | str = False
-    """Whether every change is refused; a sentence where a guard of the configuration could not be understood."""
+    """Whether all changes are refused; an error message if the cause is an invalid guard in the configuration."""
     journal: Path | None = None
     """File of the journal; ``None`` keeps it in memory."""
     clock: Callable[[], float] = time.time
-    """Seconds since the epoch; tests and pictures stop it."""
+    """Returns seconds since the epoch; frozen in tests and screenshots."""
     question_queue: QuestionQueue | None = None
-    """Desk of questions about logins; ``None`` where nothing is logged in to."""
+    """Queue of login prompts; ``None`` if the session makes no SSH logins."""
     mappings: NodeMappings | None = None
-    """Mappings of nodes in the configuration, and its file."""
+    """Node mappings from the configuration, and the file that holds them."""
     host_connector: Callable[[], HostConnector] | None = None
-    """The way to machines that may join the swarm; ``None`` where there is none."""
+    """Returns the connector for hosts that may join the swarm; ``None`` if unavailable."""
     on_shown: Callable[[], object] | None = None
-    """Called once the first list stands on the screen: what is heavy may be read now."""
+    """Called once the first list is on screen, when expensive loading can start."""
 
 
 class ContextRow(Struct, frozen=True):
-    """Docker context to choose from. ``problem`` says why it cannot be used, or is empty."""
+    """A selectable Docker context. ``problem`` is the reason it cannot be used, or empty."""
 
     name: str
     url: str = ""
@@ -68,40 +68,43 @@ class ContextRow(Struct, frozen=True):
 
 
 class SessionFactory(Protocol):
-    """Makes sessions: the composition root's part that the running app may ask."""
+    """The part of the composition root that the running app uses to create sessions and read settings."""
 
     @property
     def history(self) -> CommandHistory:
-        """Lines that were run at ``:``, now and in earlier runs."""
+        """Commands run at ``:``, including those of earlier runs."""
         ...
 
     @property
     def tools_image(self) -> str:
-        """Image whose programs a shell with tools has; empty for those of the node."""
+        """Image that provides the programs of a debug shell; empty to use the node's."""
         ...
 
     @property
     def columns(self) -> Mapping[str, Sequence[str]]:
-        """The user's own columns, by list."""
+        """The user's custom columns, by list."""
         ...
 
     @property
     def alarms(self) -> AlarmSettings:
-        """The user's settings of alarms."""
+        """The user's alarm settings."""
         ...
 
     def context(self, name: str) -> Session:
-        """A session on a docker context; raises ``backends.errors.BackendError`` where it makes no sense."""
+        """Creates a session for a Docker context.
+
+        Raises ``backends.errors.BackendError`` if the context is unusable.
+        """
         ...
 
     def demo(self, reason: str = "") -> Session:
-        """A session on the built-in demo cluster."""
+        """Creates a session on the built-in demo cluster."""
         ...
 
     def theme(self, name: str) -> ColorMode:
-        """Returns the look of a theme by its name; an unknown one raises ``ValueError``."""
+        """Returns a theme by name. Raises ``ValueError`` if it is unknown."""
         ...
 
     def contexts(self) -> Sequence[ContextRow]:
-        """All docker contexts, the current one marked."""
+        """Returns all Docker contexts, with the current one marked."""
         ...

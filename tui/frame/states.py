@@ -1,4 +1,4 @@
-"""Texts in place of content when there is none to show: one sentence, the evidence, the key. Pure."""
+"""Empty and error states shown in place of content: a message, its evidence and the next key. Pure."""
 
 from __future__ import annotations
 
@@ -41,8 +41,10 @@ _STATE_BY_LINK = {
 
 
 def state_of(snapshot: Snapshot) -> ScreenState:
-    """The state of the link to the engine we are started on. One that never answered and is tried again is
-    unreachable still, so that its reason stays on screen."""
+    """Returns the state of the connection to the primary engine.
+
+    An engine that has never responded stays unreachable during a retry, so that the error stays on screen.
+    """
     link = snapshot.link
     if link.state is LinkState.CONNECTING and link.problem and not link.fresh:
         return ScreenState.UNREACHABLE
@@ -55,12 +57,11 @@ class WholeScreen(Struct, frozen=True):
     title: str
     lines: tuple[Line, ...]
     copies: tuple[str, ...] = ()
-    """Lines that ``c`` copies, by the number that stands before them."""
+    """Commands that ``c`` copies, in the order they are numbered on screen."""
 
 
 def whole_screen(ctx: RenderContext, session: Session, width: int) -> WholeScreen | None:
-    """Makes the page that replaces all others while no engine has answered; ``None`` where there is something to
-    show."""
+    """Returns the page that replaces all others until an engine responds, or ``None`` if there is data to show."""
     state = state_of(ctx.snapshot)
     if state is ScreenState.DENIED:
         return _error_page("No access to the engine", ctx, session, width)
@@ -77,7 +78,7 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
     lines += [line("  ", text) for text in wrap(link.hint, room)]
     endpoint = link.endpoint or session.endpoint
     if "://" in endpoint:
-        # Else it is no address but the name of a context that nobody knows.
+        # Otherwise it is the name of an unknown context, not an address.
         lines += [line("  ", (text, "muted")) for text in wrap(f"Asked at {endpoint}.", room)]
     lines.append(BLANK)
     commands = [(text, command) for text, command in _suggestions(link.hint)]
@@ -102,7 +103,7 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
 
 
 def _suggestions(hint: str) -> list[tuple[str, str]]:
-    """Ways out as (what, the line to type). The engine library's hint may hold a command of its own."""
+    """Returns suggested fixes as (label, command). The engine library's hint may contain a command."""
     suggestions: list[tuple[str, str]] = []
     for start in ("sudo usermod", "sudo systemctl", "systemctl start", "newgrp"):
         at = hint.find(start)
@@ -121,7 +122,7 @@ def _times(count: int) -> str:
 
 
 def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
-    """Says why a view has no rows although the engine answers; empty where they can be shown."""
+    """Explains why a view has no rows although the engine responds; empty if the rows can be shown."""
     if view == "overview":
         return ()
     if leaderless(ctx.snapshot, view):
@@ -131,11 +132,11 @@ def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
 
 
 def leaderless(snapshot: Snapshot, view: str) -> bool:
-    """Tells whether a view shows objects of a swarm that has no leader now: they are as of the last answer."""
+    """Returns whether a view shows stale swarm objects because the swarm has no leader."""
     return bool(snapshot.manager_problem) and snapshot.is_manager and view in tabs.NEEDS_MANAGER
 
 
-#: Of which listing a view of the swarm's objects is, where it is not one that every node has.
+#: The kinds listed by each manager-only view.
 _KINDS_OF = {
     "nodes": (Kind.NODE,),
     "services": (Kind.SERVICE,),
@@ -150,7 +151,7 @@ _KINDS_OF = {
 
 
 def read_at(snapshot: Snapshot, view: str) -> float:
-    """Returns the time at which the rows of a view were last true, in seconds since the epoch."""
+    """Returns when a view's rows were last up to date, in seconds since the epoch."""
     if leaderless(snapshot, view):
         times = [snapshot.listed[kind] for kind in _KINDS_OF.get(view, ()) if kind in snapshot.listed]
         if times:
@@ -159,13 +160,13 @@ def read_at(snapshot: Snapshot, view: str) -> float:
 
 
 def connecting(ctx: RenderContext, session: Session) -> Line:
-    """The line below the grey bars."""
+    """Returns the line shown below the skeleton's grey bars."""
     where = ctx.snapshot.link.endpoint or session.endpoint or "the engine"
     return line(("Asking ", "muted"), (where, ""), ("; rows come when it has answered.", "muted"))
 
 
 def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
-    """Why a view of the swarm's own objects is empty here, and what goes on working; empty where it is not so."""
+    """Explains why a manager-only view is empty on this node, and what still works; empty if that does not apply."""
     snapshot = ctx.snapshot
     engine = snapshot.engine
     if engine is None or view not in tabs.NEEDS_MANAGER or snapshot.is_manager:
@@ -208,7 +209,7 @@ def _with_sign(sign: str, text: str, room: int) -> list[Line]:
 
 
 def no_quorum(ctx: RenderContext, width: int) -> tuple[Line, ...]:
-    """The verdict block of a swarm without a leader: what it is, what is needed, what is still true; else empty."""
+    """Returns the block for a swarm without a leader: the problem, the fix, and what still works. Otherwise empty."""
     snapshot = ctx.snapshot
     if not snapshot.manager_problem or not snapshot.is_manager:
         return ()
@@ -267,19 +268,19 @@ def _either(names: Sequence[str]) -> str:
 
 
 def demo_reason(session: Session) -> str:
-    """Returns the toast at the start of a demo that nobody asked for; empty else."""
+    """Returns the toast for a demo that was started as a fallback, or an empty string."""
     if not session.demo or not session.reason:
         return ""
     return f"{session.reason} This is the demo: a made-up swarm, nothing here is real. :ctx goes to a real one."
 
 
 def as_clause(text: str) -> str:
-    """A sentence as a part of another one: without its full stop, its first word small unless it is a name."""
+    """Turns a sentence into a clause: no full stop, and a lowercase first word unless it is a name."""
     part = text.strip().rstrip(".")
     return part[0].lower() + part[1:] if part[1:2].islower() else part
 
 
 def no_engine(endpoint: str, problem: str) -> str:
-    """Why the demo is shown, as a sentence."""
+    """Returns the message that explains why the demo is shown."""
     why = as_clause(problem)
     return f"No engine answered at {endpoint}: {why}." if why else f"No engine answered at {endpoint}."

@@ -1,6 +1,6 @@
-"""The views by name, key and length of word: what tabs, ``--view`` and the skeleton frame need before anything else.
+"""Names, keys and titles of the views, as needed by the tab bar, ``--view`` and the skeleton.
 
-Only the standard library, and little of it: this is read in the first milliseconds.
+Imported in the first milliseconds of startup, so it uses only a little of the standard library.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ MORE: tuple[tuple[str, str], ...] = (
     ("ports", "Ports"),
 )
 
-#: (id, title) of the pages that have no tab but a name to start in.
+#: (id, title) of the pages that have no tab but can be opened at startup.
 STARTABLE: tuple[tuple[str, str], ...] = (
     ("info", "Info"),
     ("drivers", "Drivers"),
@@ -38,14 +38,14 @@ STARTABLE: tuple[tuple[str, str], ...] = (
     ("traffic", "Traffic"),
 )
 
-#: Views whose objects only a manager of a swarm can list.
+#: Views that only a swarm manager can list.
 NEEDS_MANAGER = frozenset(
     {"nodes", "services", "tasks", "stacks", "topology", "configs", "secrets", "rollouts", "rollout"}
 )
 
 
 def names() -> tuple[str, ...]:
-    """All that ``--view`` takes, tabs first."""
+    """Returns the valid values of ``--view``, tabs first."""
     return tuple(tab[0] for tab in TABS) + tuple(more[0] for more in MORE) + tuple(page[0] for page in STARTABLE)
 
 
@@ -61,10 +61,10 @@ def title(view: str) -> str:
 
 
 def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...]:
-    """(view, key, word, whether active) of the tabs as they fit into ``width`` cells.
+    """Returns (view, key, label, is active) for the tabs that fit in ``width`` cells.
 
-    Under 80 columns only the active view is named; from 120 all words are whole; between, words are compact but
-    the active one's, as long as that fits.
+    Below 80 columns only the active view is shown. From 120, all labels are in full. In between, only the active label
+    is in full, if it fits.
     """
     in_more = active in {name for name, _ in MORE}
     more_label = title(active) if in_more else "more"
@@ -80,5 +80,5 @@ def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...
     used = 2 + sum(len(key) + 1 + len(word) + 2 for _, key, word, _ in labels)
     if in_more and used + len(more_label) + 2 <= width:
         return (*labels, ("more", "0", more_label, True))
-    # The design's "0…": the key is what counts where the word does not fit.
+    # "0…": if the label does not fit, at least show the key.
     return (*labels, ("more", "0", "…", in_more))

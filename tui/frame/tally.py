@@ -1,4 +1,4 @@
-"""Counts of objects by state for row 0, kept up cheaply."""
+"""Cached counts of objects by state, for the header."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ from backends.state.evaluation import services_health
 from backends.state.health import node_health
 from backends.state.severity import rank, severity
 
-#: Colour classes that row 0 speaks of; the rest is quiet.
+#: Colour classes that the header reports.
 _NOTABLE = frozenset({"err", "warn", "chg"})
 
 
 class Counts(Struct, frozen=True):
-    """Objects by state word, loud words only, worst first, as (word, colour class, how many)."""
+    """Counts of notable states, worst first, as (state, colour class, count)."""
 
     nodes: tuple[tuple[str, str, int], ...] = ()
     services: tuple[tuple[str, str, int], ...] = ()
 
 
 class Tally(Struct):
-    """Counts of a snapshot; made anew only where health differs from the snapshot before."""
+    """Counts of a snapshot, recomputed only when health has changed."""
 
     _inputs: tuple[object, object] = (None, None)
     _last: Counts = Counts()
 
     def count(self, snapshot: Snapshot, now: float) -> Counts:
-        """The counts at ``now`` (seconds since the epoch)."""
+        """Returns the counts at ``now`` (seconds since the epoch)."""
         services = services_health(snapshot, now)
         if self._inputs[0] is not services or self._inputs[1] is not snapshot.nodes:
             self._inputs = (services, snapshot.nodes)

@@ -19,10 +19,10 @@ _LIST_OF = {kind: f"{kind.value}s" for kind in Kind}
 
 
 def path(snapshot: Snapshot, location: Location, title: str) -> Line:
-    """``Services › shop_worker › tasks``: the last step is where one is."""
+    """Returns the breadcrumb, such as ``Services › shop_worker › tasks``."""
     step: Span = (f" {sym('step')} ", "line")
     if not location.scope:
-        # A list narrowed by a word, as the networks of a driver.
+        # A list narrowed by an argument, such as the networks of a driver.
         return ((title, ""), step, (location.argument, "")) if location.argument else ((title, ""),)
     first: Key = location.scope[0]
     parts: list[Span] = [(tabs.title(_LIST_OF[first.kind]), "muted")]
@@ -35,7 +35,7 @@ def path(snapshot: Snapshot, location: Location, title: str) -> Line:
 
 
 def filter_part(text: str, edit: LineEdit | None) -> Line:
-    """The filter behind the path, with the cursor while it is typed."""
+    """Returns the filter shown after the breadcrumb, with a cursor while it is being edited."""
     if edit is not None:
         before, at, after = edit.parts
         return (("  ", "line"), ("/" + before, "accent bold"), (at or " ", "accent reverse"), (after, "accent bold"))
@@ -52,7 +52,7 @@ def counts(
     marked: int,
     sort: tuple[str, bool],
 ) -> Line:
-    """``13 of 14   by name``; with what was not asked and what is marked."""
+    """Returns text such as ``13 of 14   by name``, including unreachable nodes and the number of marked rows."""
     parts: list[Line] = []
     if location.faults:
         parts.append((("faults only", "accent"),))
@@ -61,7 +61,7 @@ def counts(
     number = f"{shown:,} of {total:,}" if shown != total else f"{total:,}"
     note = spec.note(ctx, location) if spec.note is not None else ""
     if note[:1].isdigit():
-        # The text has counts of its own: "7 of the swarm, 4 local".
+        # The note has its own counts: "7 of the swarm, 4 local".
         parts += [((note, ""),)] if shown == total else [((number, ""),), ((note, "muted"),)]
     else:
         parts.append(((number, ""), (f" {note}" if note else "", "")))
@@ -78,7 +78,7 @@ def findings(shown: int, total: int) -> Line:
 
 
 def events(rows: int) -> Line:
-    """Title of a strip of events with that many rows."""
+    """Returns the title of an events strip with ``rows`` rows."""
     return (("Last event" if rows == 1 else "Events", ""),)
 
 
@@ -103,18 +103,18 @@ def _spaced(parts: list[Line]) -> Line:
 
 
 def as_of(when: float, now: float) -> Line:
-    """Returns the words of a stale pane's rule in place of its counts."""
+    """Returns the text that replaces the counts in a stale pane's rule."""
     return line((f"{sym('look')} as of {clock(when, now)}", "warn bold"))
 
 
 def stream_ended(ctx: RenderContext) -> Line:
-    """Returns the words of the events' rule while the engine is gone."""
+    """Returns the text of the events rule while the engine is disconnected."""
     when = clock(ctx.snapshot.link.since, ctx.now)
     return line((f"{sym('look')} stream ended {when}; replayed on return", "warn"))
 
 
 def keys(*pairs: tuple[str, str]) -> Line:
-    """``d describe  y yaml``: keys bold, words muted."""
+    """Formats key hints such as ``d describe  y yaml``, with bold keys and muted labels."""
     out: list[Span] = []
     for key, label in pairs:
         if not key:

@@ -1,8 +1,10 @@
-"""dnet-tui without the screen, for scripts: lists (``ps``, ``services``, ``images``…), ``exec``, ``events``,
-``plan``, ``do`` and the rest of ``tui.cli.COMMANDS``. The same engines, state and words as the user interface; neither
-Textual nor Rich's printing is read.
+"""Non-interactive commands for scripts.
 
-Exit codes are part of what scripts rely on: see ``docs/headless.md``.
+These are the lists (``ps``, ``services``, ``images``…), ``exec``, ``events``, ``plan``, ``do`` and the rest of
+``tui.cli.COMMANDS``. They share engines, state and wording with the user interface, but import neither Textual nor
+Rich's console.
+
+Scripts rely on the exit codes: see ``docs/headless.md``.
 """
 
 from __future__ import annotations

@@ -232,7 +232,7 @@ _NOTES = {
 }
 #: Sub-commands that take a docker command.
 DOCKER_LINES = ("plan", "do")
-#: Commands whose words may stand between options.
+#: Commands whose positional arguments may be mixed with options.
 _MIXED = ("stats", "flows", "trace", "capture", "check", "compose", "cp", "forward", "completion", "recover")
 
 _DURATION = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s?)?")
@@ -247,7 +247,7 @@ class Arguments:
     json: bool = False
     wide: bool = False
     filter: str = ""
-    """All filters, joined by blanks."""
+    """All filters, joined by spaces."""
     timeout: float = 10.0
     since: str = ""
     follow: bool = False
@@ -272,14 +272,16 @@ class Arguments:
     nodes: bool = False
     """True to run on the machines themselves, without ``target``."""
     positionals: tuple[str, ...] = ()
-    """The command to run, for ``exec``; empty asks for a shell. The docker command, for ``plan`` and ``do``. All that
-    is no option, for ``cp`` and ``forward``."""
+    """For ``exec``, the command to run (empty for a shell).
+
+    For ``plan`` and ``do``, the docker command. Otherwise, all non-option arguments.
+    """
     yes: bool = False
     confirm: str = ""
     sample: bool = False
     line: bool = False
     tools: bool = False
-    """True to run in the network of the container only."""
+    """True to run in the container's network namespace only."""
     without_journal: bool = False
     follow_link: bool = False
     archive: bool = False
@@ -287,7 +289,7 @@ class Arguments:
 
 
 def parse(options: StartOptions) -> Arguments:
-    """Reads ``options.words``; options that all commands share are set in ``options``. Raises ``UsageError``."""
+    """Parses the sub-command's arguments; global options are set in ``options``. Raises ``UsageError``."""
     for name in ("view", "theme", "demo_if_none"):
         if getattr(options, name):
             raise UsageError(f"--{name.replace('_', '-')} is for the screen, not for {options.command}")
@@ -442,8 +444,10 @@ def _seconds(text: str, name: str) -> float:
 
 
 def since(text: str, now: float) -> float:
-    """Seconds since the epoch of ``10m`` ago, of a time with a date, or of such seconds themselves. Raises
-    ``UsageError``. A time without a zone is local."""
+    """Parses a duration ago (``10m``), a date and time, or a Unix timestamp into seconds since the epoch.
+
+    A time without a zone is local. Raises ``UsageError``.
+    """
     from datetime import datetime
 
     if re.fullmatch(r"\d{9,}(\.\d+)?", text):
@@ -457,7 +461,7 @@ def since(text: str, now: float) -> float:
 
 
 def usage(command: str) -> str:
-    """The words behind a command's name; shell completion finds the kinds of its arguments in them."""
+    """Returns the usage line after the command's name. Shell completion derives the argument kinds from it."""
     return _USAGE.get(command, "[options]")
 
 

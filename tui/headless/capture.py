@@ -22,12 +22,15 @@ from tui.text.span import line
 
 _KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NETWORK)
 _NEED = Need(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}), everywhere=True)
-#: Packets that wait for their fate while others are printed.
+#: Maximum number of packets buffered while their delivery status is pending.
 _MAX_PACKETS = 50_000
 
 
 async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style) -> int:
-    """Captures until it is interrupted or the file is full; the exit code. Raises ``UsageError``, ``BackendError``."""
+    """Captures until interrupted or the file is full.
+
+    Returns the exit code; raises ``UsageError`` or ``BackendError``.
+    """
     cluster = connection.cluster
     if not args.positionals:
         raise UsageError("capture needs the name of a container, task, service or network: dnet-tui capture web")
@@ -69,7 +72,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
 
 
 class _PacketPrinter:
-    """Prints packets in their order, each once it is known whether it arrived."""
+    """Prints packets in order, each as soon as its delivery status is known."""
 
     def __init__(self, capture: Capture, args: Arguments, style: plain.Style) -> None:
         self._buffer, self._args, self._style, self._next = capture.packet_log, args, style, 0

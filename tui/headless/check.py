@@ -20,7 +20,7 @@ from tui.text.ago import stamp
 from tui.text.clean import clean
 
 _PER_NODE = frozenset({Kind.CONTAINER})
-#: Checks by the names that findings have for them, with the kinds that each needs beside nodes and services.
+#: Checks by their names in findings, with the kinds that each needs besides nodes and services.
 CHECKS: dict[str, frozenset[Kind]] = {
     "replicas": frozenset(),
     "updates": frozenset(),
@@ -33,44 +33,46 @@ CHECKS: dict[str, frozenset[Kind]] = {
     "disk": _PER_NODE,
     "load": _PER_NODE,
 }
-#: Checks that an engine without a swarm has an answer to.
+#: Checks that also work on an engine without a swarm.
 _LOCAL = frozenset(name for name, kinds in CHECKS.items() if kinds == _PER_NODE)
-#: Checks that rest on figures of the nodes.
+#: Checks that rely on node metrics.
 _MEASURED = frozenset({"disk", "load"})
-#: Checks that each node itself has to answer.
+#: Checks that need a response from each node.
 _ON_NODES = _MEASURED | {"health"}
-#: Exit codes by the words that stand before the line.
+#: Exit codes by status.
 CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
-#: Seconds of the time limit that are not spent on engines of other nodes, where nobody asks for their containers: the
-#: managers know more, and agents of monitoring wait for ten.
+#: Seconds of the timeout that are not spent waiting for other nodes, unless a per-node check was named. The managers
+#: have most of the data, and monitoring agents wait only ten seconds.
 _RESERVE = 7.0
-#: Problems that are named in the line; JSON has all.
+#: Maximum number of problems in the status line; JSON has all of them.
 _MAX_PROBLEMS = 20
-#: Characters of the line at most: agents of monitoring cut, or refuse, what is longer.
+#: Maximum line length; monitoring agents truncate or reject longer lines.
 _MAX_LINE_LENGTH = 1000
 
 
 def unknown(why: str, as_json: bool) -> int:
-    """Writes that there is no answer; the exit code."""
+    """Prints an UNKNOWN status and returns its exit code."""
     return _write("UNKNOWN", why, as_json)
 
 
 async def run(cluster: Cluster, args: Arguments) -> int:
-    """Waits for what the checks need, and writes their result; the exit code. Raises ``BackendError`` where there is no
-    answer, and ``UsageError``."""
+    """Runs the checks, prints the result and returns the exit code.
+
+    Raises ``BackendError`` if there is no response, or ``UsageError``.
+    """
     names = tuple(dict.fromkeys(args.positionals)) or tuple(CHECKS)
     if wrong := next((name for name in names if name not in CHECKS), ""):
         raise UsageError(f"there is no check {wrong}; checks are {', '.join(CHECKS)}")
     kinds = frozenset({Kind.NODE, Kind.SERVICE}).union(*(CHECKS[name] for name in names))
     deadline, node_timeout = time.monotonic() + args.timeout, max(2.0, args.timeout - _RESERVE)
-    # Figures are read from the start on: a node that hangs must not take the time of the others.
+    # Collect metrics from the start, so that a hanging node does not use up the others' time.
     needs_metrics = not _MEASURED.isdisjoint(names)
     with ClusterWatch(cluster) as watch:
         cluster.watch(Interest(kinds=kinds, load=needs_metrics, all_load=True))
-        # The managers first: a node that hangs must not take the time of what they know.
+        # Query the managers first, so that a hanging node cannot delay their data.
         initial = (await watch.settle(Need(kinds), args.timeout)).snapshot
-        # Only tasks tell why replicas are missing, that one fails again and again, and how many addresses are taken; of
-        # large swarms the addresses are estimated.
+        # Only tasks show why replicas are missing, whether one is crash-looping, and how many addresses are in use. For
+        # large swarms, address usage is estimated.
         services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.wanted)
         if {"replicas", "updates"}.intersection(names) or (
             "networks" in names and len(initial.services) <= MAX_SERVICES
@@ -88,7 +90,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
             left = max(0.0, deadline - time.monotonic())
             limit = left if _MEASURED.intersection(args.positionals) else min(left, node_timeout)
             skipped = (*skipped, *await wait_for_metrics(cluster, watch, limit))
-            if names == ("disk",):  # which takes no list of containers
+            if names == ("disk",):  # this check needs no container list
                 read = {id for id, load in cluster.snapshot.load.items() if load.at}
                 skipped = tuple(one for one in skipped if one.node_id not in read)
         while (lacks := "certificate" in names and _lacks_settings(cluster.snapshot)) and deadline > time.monotonic():
@@ -110,7 +112,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
     elif relevant:
         status = "WARNING"
     else:
-        # The managers know the tasks of all nodes: other containers are missed only where somebody asks for them.
+        # The managers know every node's tasks, so skipped nodes matter only if a per-node check was named.
         unknown_reason = unknown_reason or (caveat if _ON_NODES.intersection(args.positionals) else "")
         status = "UNKNOWN" if unknown_reason else "OK"
     summaries = [_brief(f, snapshot, now) for f in relevant[:_MAX_PROBLEMS]]
@@ -142,7 +144,7 @@ def _write(status: str, text: str, as_json: bool, **more: Json) -> int:
     if as_json:
         plain.record({"status": status.lower(), "code": CODES[status], "text": text, **more})
     else:
-        # A bar would begin performance data.
+        # In Nagios output, "|" starts the performance data.
         plain.write(f"{status} {clean(text).replace('|', '/')[:_MAX_LINE_LENGTH]}\n")
     return CODES[status]
 
@@ -152,14 +154,14 @@ def _lacks_settings(snapshot: Snapshot) -> bool:
 
 
 def _why_swarm_unknown(snapshot: Snapshot) -> str:
-    """Why the state of the swarm is not known; empty where it is."""
+    """Returns why the swarm's state is unknown; empty if it is known."""
     if not snapshot.in_swarm:
         return f"this engine is in no swarm; it has the checks {listing(sorted(_LOCAL))}"
     return snapshot.manager_problem
 
 
 def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
-    """Tells whether it is an error on the screen, or a service of which nothing runs."""
+    """Returns whether a finding is an error, or a service with no running replica."""
     service = services_health(snapshot, now).get(finding.key.id) if finding.check == "replicas" else None
     return finding.severity == "err" or (service is not None and not service.running)
 
@@ -169,7 +171,7 @@ def _brief(finding: Finding, snapshot: Snapshot, now: float) -> str:
     first, _, rest = finding.message.partition("; ")
     if finding.check in ("replicas", "updates"):
         health = services_health(snapshot, now)[finding.key.id]
-        # Where all run, the rest of the sentence is what is wrong.
+        # If all replicas are running, the rest of the message names the problem.
         return f"{finding.name} {health.replicas}" + (f" ({rest})" if rest and health.running >= health.wanted else "")
     container = snapshot.containers.get(finding.key.id)
     node = snapshot.nodes.get(container.node_id) if container is not None else None

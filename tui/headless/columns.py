@@ -1,6 +1,6 @@
-"""The cells of the plain tables, made of the same records as the JSON: ``TableSpec.printed`` names them.
+"""Cells of the plain tables, built from the same records as the JSON and selected by ``TableSpec.printed``.
 
-No cell but the last of a row has a blank in it and none is empty, so that ``awk`` finds its columns.
+No cell is empty and only the last may contain spaces, so that ``awk`` can split the columns.
 """
 
 from __future__ import annotations
@@ -23,18 +23,18 @@ def _bytes(name: str) -> Callable[[Any], str]:
 
 
 _FLAGS = ("ingress", "internal", "attachable", "encrypted", "ipv6", "config_only")
-#: Columns whose text is not that of the field of their name: another field, or a function of the record.
+#: Columns that do not show the field of the same name: another field, or a function of the record.
 _FIELDS: Mapping[str, str | Callable[[Any], object]] = {
     "id": lambda r: r["id"].removeprefix("sha256:")[:12],
     "image": lambda r: short_image(r["image"]),
     "container": lambda r: r["container_id"][:12],
-    "state": lambda r: r["status"] if "availability" in r else r["state"],  # of a node, the word of the screen
+    "state": lambda r: r["status"] if "availability" in r else r["state"],  # for a node, the status shown in the UI
     "desired": "desired_state",
     "exit": "exit_code",
     "by": "reached_how",
     "role": lambda r: "leader" if r["leader"] else r["role"],
     "os": lambda r: f"{r['os']}/{r['architecture']}".strip("/"),
-    # Of a job that is complete nothing runs any more, as it should be.
+    # A completed job is expected to have nothing running.
     "replicas": lambda r: f"{r['wanted' if r['state'] == 'complete' else 'running']}/{r['wanted']}",
     "error": lambda r: r["last_error"] or (f"exit {r['exit_code']}" if r["exit_code"] else ""),
     "age": "created",
@@ -54,7 +54,7 @@ _MUTED = frozenset(
     {"id", "addresses", "address", "ports", "command", "mode", "networks", "desired", "container", "subnets"}
     | {"flags", "labels", "by", "mountpoint"}
 )
-#: Docker's words for what is wrong or changing, beside those that the state layer has.
+#: Tones for Docker states that the state layer does not cover.
 _TONES = {"unhealthy": "err", "exited": "muted", "dead": "err", "rejected": "err", "orphaned": "warn", "drain": "muted"}
 
 
@@ -77,7 +77,7 @@ def columns(printed: str, wide: bool) -> tuple[list[str], str]:
 
 
 def cells(names: list[str], record: Record, now: float) -> list[Line]:
-    """Cells of a row: ``-`` for an empty one, ``_`` for blanks in all but the last."""
+    """Returns a row's cells. Empty cells become ``-``, and spaces become ``_`` except in the last."""
     out: list[Line] = []
     for name in names:
         field = _FIELDS.get(name, name)

@@ -1,7 +1,7 @@
 """``dnet-tui completion``: completes command lines in bash, zsh and fish.
 
-The shells' scripts know no option. They hand the line to ``completion --line``, which answers from the option tables,
-and with names from an engine on a unix socket. No other engine is asked: SSH might have questions.
+The shell scripts know no options. They pass the line to ``completion --line``, which completes from the option tables
+and with names from an engine on a unix socket. Other engines are never queried, because SSH might prompt.
 """
 
 from __future__ import annotations
@@ -36,16 +36,16 @@ _PATHS: _Completion = (":paths", "")
 _PLAIN = re.compile(r"[\w/.-][\w@+=:,/.-]*", re.ASCII)
 _REDIRECTION = re.compile(r"\s[\d&]?[<>]{1,3}&?\s*[^\s<>]*")
 _REDIRECTING = re.compile(rf"{_REDIRECTION.pattern}$")
-#: Seconds that the engine has to answer.
+#: Engine timeout in seconds.
 _TIMEOUT = 1.0
-#: Characters up to which a line is completed.
+#: Longer lines are not completed.
 _MAX_LINE_LENGTH = 10_000
-#: Words of the usage lines that stand for several kinds of names.
+#: Usage placeholders that accept several kinds of names.
 _PLACEHOLDER_KINDS = {"FROM": "SERVICE|CONTAINER|NODE", "TO": "SERVICE|CONTAINER|NODE"}
 
 
 def run(args: Arguments) -> int:
-    """Prints the script for a shell, or the offers for the line on stdin. Raises ``UsageError``."""
+    """Prints the script for a shell, or the completions for the line on stdin. Raises ``UsageError``."""
     if args.line:
         line = sys.stdin.buffer.read(_MAX_LINE_LENGTH + 1).decode(errors="replace").removesuffix("\n")
         candidates = completions(line) if len(line) <= _MAX_LINE_LENGTH else []
@@ -75,7 +75,7 @@ def completions(line: str) -> list[_Completion]:
 
 
 class _Line:
-    """The finished words of a command line."""
+    """The already complete words of a command line."""
 
     def __init__(self, words: list[str]) -> None:
         self._options = StartOptions()
@@ -103,7 +103,7 @@ class _Line:
             self._ended = True
         else:
             name, equals, value = word.partition("=")
-            # Of ``-itu`` the last letter may take a value.
+            # In ``-itu``, the last letter may take a value.
             row = self._row(name) or (self._row(f"-{name[-1]}") if name[1:].isalpha() else None)
             if row is not None and row[2] and not equals:
                 self._pending_option = row
@@ -121,10 +121,10 @@ class _Line:
             with contextlib.suppress(UsageError):
                 cli.parse_option(self._options, row[0], [value])
         if row[0] == "--nodes":
-            self._arguments.append(row[0])  # it stands in the place of exec's target
+            self._arguments.append(row[0])  # it takes the place of exec's target
 
     def candidates(self, typed: str) -> Iterable[_Completion]:
-        """Lists what may follow; not all of it begins with ``typed``."""
+        """Lists what may follow, without filtering by ``typed``."""
         command = self._options.command
         if self._pending_option is not None:
             return self._values(self._pending_option)
@@ -167,8 +167,7 @@ class _Line:
         return self._names(row[2])
 
     def _names(self, placeholder: str) -> Iterator[_Completion]:
-        """Lists the values that a word of a usage line, or the value name of an option, stands for: ``a|b`` these
-        two."""
+        """Lists the values for a usage placeholder or an option's metavar; ``a|b`` yields ``a`` and ``b``."""
         kinds = _PLACEHOLDER_KINDS.get(placeholder, placeholder).split("|")
         yield from ((kind, "") for kind in kinds if kind.islower() and len(kinds) > 1)
         if placeholder in ("PATH", "FILE"):
@@ -200,7 +199,7 @@ class _Line:
         return ((one.text, one.detail) for one in result.candidates if not one.creates)
 
     def _snapshot(self, *views: str) -> Snapshot:
-        """Asks the engine for the objects of some views; empty where it is elsewhere or too slow."""
+        """Fetches the objects of some views; empty if the engine is remote or too slow."""
         from backends.first_snapshot import first_snapshot
         from backends.model import EMPTY, Kind
         from tui.start.first_requests import first_kinds, send_first_requests

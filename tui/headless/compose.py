@@ -14,7 +14,7 @@ from tui.text.clean import clean
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``compose``; the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``compose`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     if len(args.positionals) not in (1, 2):
         raise UsageError("compose takes the name of a stack, and a file to write")
     with ClusterWatch(connection.cluster) as watch:

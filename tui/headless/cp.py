@@ -1,4 +1,4 @@
-"""``cp``: files between this machine and a container on any node."""
+"""``cp``: copies files between this machine and a container on any node."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _CLEAR_ROW = "\r\x1b[K"
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Copies; the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``cp`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     cluster = connection.cluster
     try:
         line = parse_copy((*["-L"] * args.follow_link, *["-a"] * args.archive, "--", *args.positionals))
@@ -88,7 +88,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
-    """Asks as ``do`` does before a loss. Raises ``Declined``."""
+    """Asks for confirmation before overwriting, as ``do`` does. Raises ``Declined``."""
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:
         if args.confirm != name:
@@ -105,7 +105,7 @@ async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production:
 
 
 async def _prompt(question: str) -> str:
-    """Reads a line from the terminal; the loop goes on meanwhile, so that ctrl-c works."""
+    """Reads a line from the terminal without blocking the event loop, so that ctrl-c works."""
     sys.stderr.write(clean(question))
     sys.stderr.flush()
     loop, typed = asyncio.get_running_loop(), asyncio.Event()
@@ -118,14 +118,14 @@ async def _prompt(question: str) -> str:
 
 
 async def _show_progress(progress: CopyProgress, terminal: asyncio.Lock) -> None:
-    """Keeps one row of the terminal current, and clears it at the end."""
+    """Updates a progress line on the terminal, and clears it at the end."""
     started = time.monotonic()
     try:
         while True:
             await asyncio.sleep(0.5)
             if not progress.done:
                 started = time.monotonic()
-            if not progress.done or terminal.locked():  # a question is open
+            if not progress.done or terminal.locked():  # a prompt is open
                 continue
             rate = progress.done / (time.monotonic() - started)
             of = f" of {size(progress.total)}" if progress.total else ""

@@ -27,13 +27,13 @@ from tui.headless.plan import USAGE_ERROR, plan_rows, prepare, print_usage
 from tui.headless.settle import ConnectedCluster
 from tui.text.clean import clean
 
-#: Exit codes: it was refused or fails, its outcome is not known.
+#: Exit codes: refused or failed; outcome unknown.
 FAILED, UNKNOWN = 1, 3
 _CODES = {Ending.DONE: 0, Ending.ACCEPTED: 0, Ending.UNKNOWN: UNKNOWN, Ending.CANCELLED: USAGE_ERROR}
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``do``; the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``do`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     if print_usage(args):
         return 0
     prepared = await prepare(connection, args, journal_of(connection, args))
@@ -46,7 +46,7 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
     """The user's journal; the demo's is in memory."""
 
     async def without_journal(error: OSError) -> bool:
-        """Decides whether to send a change that the journal will miss."""
+        """Decides whether to send a change that cannot be recorded in the journal."""
         if args.without_journal:
             plain.print_message(f"{error} This change is not recorded in the journal.")
             return True
@@ -57,7 +57,7 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
 
 
 async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> int:
-    """Makes one change, or all parts of an ``AllOrNone``; the exit code."""
+    """Confirms and applies a change, or all parts of an ``AllOrNone``. Returns the exit code."""
     changer, prepared = batch.parts[0][0], batch.whole
     plan = prepared.plan
     if prepared.changes:
@@ -81,7 +81,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
 
     def progress(text: str) -> None:
         if not args.json:
-            with contextlib.suppress(OSError):  # the terminal may be gone, and the change has to go on
+            with contextlib.suppress(OSError):  # the terminal may be gone, but the change must continue
                 plain.note(text)
 
     watched: list[Goal] = []
@@ -112,7 +112,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
 
 
 def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
-    """Asks at the terminal as far as the plan requires; true to send it. Raises ``UsageError`` without a terminal."""
+    """Prompts if the plan requires it and returns whether to proceed. Raises ``UsageError`` without a terminal."""
     if plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM):
         return _confirm_by_name(plan, args)
     if plan.verdict is ConfirmationLevel.DO or args.yes:
@@ -158,7 +158,7 @@ def _prompt(question: str, *, exactly: bool = False) -> str:
 
 
 def _note_cancelled(batch: Batch) -> None:
-    """Records in the journal that it was not confirmed; an error here is only shown."""
+    """Records the cancellation in the journal. A write error is only printed."""
     try:
         batch.record_unsent(Ending.CANCELLED)
     except OSError as error:
@@ -182,7 +182,7 @@ def _show_result(result: ChangeResult, args: Arguments) -> None:
 
 
 def _show_secrets(outcome: Outcome) -> None:
-    """Join lines, keys and certificates that the docker CLI prints of the same line; with ``-q`` the token alone."""
+    """Prints the join commands, keys and certificates that the docker CLI would; with ``-q``, only the token."""
     for name in ("worker", "manager", "unlock-key", "certificate", *outcome.request.subjects):
         text = outcome.output.get(name, "")
         if text and name in ("worker", "manager") and outcome.request.options.flag("quiet"):

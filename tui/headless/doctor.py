@@ -1,4 +1,4 @@
-"""``doctor``: what is wrong with the networking of the whole swarm, worst first."""
+"""``doctor``: reports network problems across the swarm, most severe first."""
 
 from __future__ import annotations
 
@@ -20,21 +20,21 @@ _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style) -> int:
-    """Prints each finding; the exit code. Raises ``BackendError`` where there is no answer."""
+    """Prints the findings and returns the exit code. Raises ``BackendError`` if there is no response."""
     cluster = connection.cluster
     with ClusterWatch(cluster) as watch:
         cluster.watch(Interest(kinds=_KINDS))
         await watch.settle(Need(_KINDS, required=_KINDS), args.timeout)
     report = await examine(cluster)
     if not connection.demo:
-        with contextlib.suppress(OSError):  # nobody but the page misses it
+        with contextlib.suppress(OSError):  # only the doctor view reads this file
             save_run(Path(folders.state(), "doctor.json"), cluster.snapshot, report)
     for fault in report.faults:
         if args.json:
             plain.record(record(fault))
         else:
             _print(fault, style)
-    # A node that is down is told of as that.
+    # Nodes that are down are already reported as findings.
     reported = {fault.where.node for fault in report.faults if fault.cause is FaultCause.NODE_DOWN}
     missing = inaccessible_nodes((one for name, one in report.nodes.items() if name not in reported), cluster.snapshot)
     plain.print_skipped(missing, args.json)
@@ -44,7 +44,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
 
 
 def record(fault: NetworkFault) -> dict[str, Json]:
-    """Returns a finding as scripts get it."""
+    """Returns a finding as a JSON record."""
     return {
         "cause": fault.cause.value,
         "sentence": fault.message,

@@ -1,4 +1,4 @@
-"""``events``: events of all connected nodes, in the order of time, one per line."""
+"""``events``: events of all connected nodes in time order, one per line."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ from tui.text.fit import fit
 from tui.text.span import line
 
 _NEED = Need(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
-#: Engines send remembered events at once, without an end mark: the replay counts as over after so many seconds of
-#: silence, or in all.
+#: Engines replay buffered events without an end marker. The replay counts as finished after this many seconds of
+#: silence, or in total.
 _REPLAY_IDLE, _REPLAY_TIMEOUT = 0.5, 3.0
-#: Events that come together are printed together, in the order of their time whichever engine was first.
+#: Seconds over which events are batched, so that they print in time order across engines.
 _BATCH_WINDOW = 0.2
 
 
 class Printer:
-    """Prints events that pass the filter, one a line."""
+    """Prints the events that match the filter, one per line."""
 
     def __init__(self, log: EventLog, args: Arguments, style: plain.Style) -> None:
         self._table = events_table(log)
@@ -67,7 +67,7 @@ class Printer:
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Prints events; the exit code. With ``--follow`` it ends only when it is cancelled."""
+    """Prints events and returns the exit code. With ``--follow`` it runs until cancelled."""
     now = time.time()
     since = arguments.since(args.since, now) if args.since else (now if args.follow else now - HISTORY)
     if now - since > HISTORY + 1:
@@ -76,7 +76,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     with ClusterWatch(cluster) as watch:
         result = await watch.settle(_NEED, args.timeout)
         if args.follow:
-            # At once, since following has no end.
+            # Report now, because following never ends.
             plain.print_skipped(result.skipped, args.json)
             plain.flush()
         await _wait_for_replay(watch)

@@ -1,4 +1,4 @@
-"""``exec``: one command in one container, its bytes and its exit code passed through."""
+"""``exec``: runs a command in a container, passing through its I/O and exit code."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tui.terminal.handover import hand_over, window
 
 #: Exit codes for a command that cannot be executed, or is not found, as in shells and docker exec.
 NOT_EXECUTABLE, NOT_FOUND = 126, 127
-#: Left by the leave key, or the terminal went: the command was hung up on.
+#: Exit code after the detach key or the loss of the terminal, both of which send SIGHUP.
 HUNG_UP = 129
 _ABSENT = ("executable file not found", "no such file or directory")
 _FORBIDDEN = ("permission denied", "exec format error", "is a directory")
@@ -30,7 +30,7 @@ _FORBIDDEN = ("permission denied", "exec format error", "is a directory")
 
 @runtime_checkable
 class DemuxedSession(Protocol):
-    """A session that keeps stdout and stderr apart, as engines do where there is no terminal."""
+    """A session with separate stdout and stderr, as engines provide without a terminal."""
 
     async def read_stream(self) -> tuple[str, bytes]:
         """(``stdout`` or ``stderr``, bytes); no bytes at the end."""
@@ -58,8 +58,7 @@ def exit_code_for(error: BackendError) -> int:
 
 
 def build_request(args: Arguments) -> ExecRequest:
-    """The request to the engine, with the size of our terminal. Raises ``UsageError`` where it needs a terminal and
-    there is none."""
+    """Builds the exec request with our terminal's size. Raises ``UsageError`` if a needed terminal is missing."""
     tty, interactive = args.tty, args.interactive
     if not args.positionals and not interactive:
         if not (os.isatty(0) and os.isatty(1)):
@@ -90,8 +89,10 @@ def _env(variable: str) -> str:
 
 
 async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
-    """Runs the command; its exit code. ``tools_image`` is for ``--tools``, where the node has it. Raises ``UsageError``
-    and ``BackendError``."""
+    """Runs the command and returns its exit code.
+
+    ``tools_image`` is used for ``--tools`` if the node has it. Raises ``UsageError`` and ``BackendError``.
+    """
     exec_request = build_request(args)
     with ClusterWatch(cluster) as watch:
         finder = Finder(cluster, watch, args.timeout)
@@ -140,7 +141,7 @@ async def _attach(session: ExecSession, exec_request: ExecRequest, name: str) ->
 
 
 async def _exit_code(session: ExecSession, name: str) -> int:
-    """Its exit code. Output that ends without one is a connection that was lost."""
+    """Returns the exit code. If the output ends without one, the connection was lost."""
     try:
         return await session.wait()
     except (Disconnected, TimedOut, Unreachable) as error:
@@ -175,4 +176,4 @@ async def _feed(session: ExecSession) -> None:
             await session.write(data)
         await session.write_eof()
     except BackendError:
-        pass  # it takes no more: it has ended, or is about to
+        pass  # the command has exited or is about to

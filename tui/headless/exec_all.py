@@ -1,4 +1,4 @@
-"""``exec --all``: one command in all replicas of a service; equal output is shown once."""
+"""``exec --all``: runs a command in all replicas of a service; identical output is shown once."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _T = TypeVar("_T")
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Runs the command in all replicas and prints what they said. Raises ``UsageError`` and ``BackendError``."""
+    """Runs the command in all replicas and prints the results. Raises ``UsageError`` and ``BackendError``."""
     exec_request = replace(build_request(args), stdin=False, tty=False)
     with ClusterWatch(cluster) as watch:
         finder = Finder(cluster, watch, args.timeout)
@@ -49,8 +49,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 
 
 async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
-    """(all results, ``False``); where it is interrupted, those that have ended, for the others
-    what stands in ``cut``, and ``True``."""
+    """Returns (results, whether it was interrupted). Unfinished tasks get their entry from ``fallbacks``."""
     try:
         return [*await asyncio.gather(*tasks)], False
     except asyncio.CancelledError:
@@ -68,7 +67,7 @@ def interrupted(blank: ExecResult) -> ExecResult:
 
 
 def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.Style) -> None:
-    """Prints results: equal ones once, or each as JSON."""
+    """Prints results: identical ones once, or each as JSON."""
     groups = grouped(results)
     if args.json:
         for result in results:
@@ -82,8 +81,7 @@ def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.S
 async def run_one(
     cluster: Cluster, key: Key, blank: ExecResult, exec_request: ExecRequest, gate: asyncio.Semaphore
 ) -> ExecResult:
-    """Runs a command in one container, or a task's; ``blank`` says which, ``gate`` bounds how many run at once. What
-    went wrong is part of the result."""
+    """Runs a command in a container or task and fills in ``blank``, errors included. ``gate`` limits concurrency."""
     async with gate:
         try:
             session = await cluster.exec(key, exec_request)

@@ -1,4 +1,4 @@
-"""``exec --nodes``: one command on the machines of the swarm; equal output is shown once."""
+"""``exec --nodes``: runs a command on the swarm's hosts; identical output is shown once."""
 
 from __future__ import annotations
 
@@ -18,18 +18,20 @@ from tui.headless.results import AT_ONCE, ExecResult, worst
 from tui.headless.settle import ClusterWatch, Need, SkippedNode
 
 _NEED = Need(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
-#: Seconds that a command may run: it is waited for, as ssh would.
+#: Command timeout in seconds; effectively unlimited, as with ssh.
 _TIMEOUT = 7 * 86400.0
 
 
 def line_of(argv: Sequence[str]) -> str:
-    """Line for the login shell: a single word as it is, several quoted as command and arguments."""
+    """Returns the shell command line: a single argument unchanged, several quoted."""
     return argv[0] if len(argv) == 1 else shlex.join(argv)
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Runs the command on all nodes, or the one that is named, and prints what they said; the exit code. Raises
-    ``UsageError`` and ``BackendError``."""
+    """Runs the command on all nodes or the named one, prints the results and returns the exit code.
+
+    Raises ``UsageError`` and ``BackendError``.
+    """
     machines = cluster.nodes
     if machines is None:
         raise UsageError("--nodes needs SSH to the nodes: this is a demo, or ssh is off")

@@ -1,4 +1,4 @@
-"""Containers by name: the replicas of a service, the container of a task, on one node or all."""
+"""Finds containers by name: a service's replicas or a task's container, on one node or all."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Replicas:
 
     containers: tuple[Container, ...]
     unreachable: tuple[SkippedNode, ...] = ()
-    """``node`` is the node, ``reason`` begins with the task."""
+    """One entry per replica; its ``reason`` starts with the task name."""
 
 
 class Finder:
@@ -43,14 +43,16 @@ class Finder:
         self._cluster, self._watch, self._timeout = cluster, watch, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
-        """The container that is meant; a ``stopped`` one only where it is called by its own name. Raises ``UsageError``
-        where several are, ``BackendError`` where none is."""
+        """Returns the container that a name refers to. With ``stopped``, a stopped container matches by its own name.
+
+        Raises ``UsageError`` if the name is ambiguous, or ``BackendError`` if nothing matches.
+        """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
             return snapshot.containers[key.id]
         result = container_for(snapshot, key, needs)
         if isinstance(result, str) and key.kind is Kind.SERVICE:
-            # Only its tasks tell where else it runs.
+            # Only its tasks show where else it runs.
             snapshot = await self._with_tasks(key, node)
             result = container_for(snapshot, key, needs)
         if isinstance(result, str):
@@ -58,7 +60,7 @@ class Finder:
         return result
 
     async def find_all(self, name: str, node: str) -> Replicas:
-        """All running replicas of a service. Raises as ``one``, and where the name is not a service's."""
+        """Returns a service's running replicas. Raises like ``find_one``, and also if the name is not a service."""
         key, _ = await self._key(name, node, (Kind.SERVICE,))
         snapshot = await self._with_tasks(key, node)
         related = relations(snapshot)
@@ -66,7 +68,7 @@ class Finder:
             c for c in related.containers_of(key.id) if c.state == "running" and is_connected(snapshot, c.node_id)
         ]
         held = {c.task_id for c in reachable}
-        # On a node that is down, tasks that were replaced are "running" for as long as it is away.
+        # On a node that is down, replaced tasks stay "running" until it returns.
         running = [t for t in related.tasks_of(key.id) if t.state == "running" and t.id not in held]
         unreachable = tuple(
             _unreachable_replica(snapshot, t) for t in running if t.desired_state not in ("shutdown", "remove")
@@ -76,7 +78,7 @@ class Finder:
         return Replicas(tuple(sorted(reachable, key=lambda c: (container_name(c, snapshot), c.id))), unreachable)
 
     def name(self, container: Container) -> str:
-        """``web.2``: as short as people say it."""
+        """Returns the short display name, e.g. ``web.2``."""
         return container_name(container, self._cluster.snapshot)
 
     def node(self, container: Container) -> str:
@@ -88,7 +90,7 @@ class Finder:
         narrow, keys = _lookup(snapshot, name, node, kinds)
         missing: tuple[SkippedNode, ...] = ()
         if not _unique(narrow, keys):
-            # Only now other nodes are waited for: one that hangs costs nothing where a name is the swarm's own.
+            # Wait for other nodes only now, so that a hanging node does not delay swarm-wide names.
             result = await self._watch.settle(replace(_ALL_NODES, only=node_id(snapshot, node)), self._timeout)
             snapshot, missing = result.snapshot, result.skipped
             narrow, keys = _lookup(snapshot, name, node, kinds)
@@ -127,12 +129,11 @@ def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
 
 
 def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> list[Key]:
-    """All that a name, an ID or the head of an ID can mean; kinds that come first outrank the others, and names
-    outrank IDs. Pure."""
+    """Returns all objects that match a name, ID or ID prefix. Earlier kinds win, and names win over IDs."""
     for kind in kinds:
         exact = keys_named(snapshot, name, kind)
         if not exact and kind is Kind.CONTAINER:
-            # A task is called by what its container is called, as far as that is listed.
+            # A task is found by its container's name, if that container is listed.
             exact = containers_shown_as(snapshot, name)
         if not exact:
             exact = [Key(kind, name)] if name in all_of(snapshot, kind) else []
@@ -146,8 +147,11 @@ def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> 
 def resolve_name(
     snapshot: Snapshot, name: str, kinds: tuple[Kind, ...], missing: Sequence[SkippedNode] = (), node: str = ""
 ) -> Key:
-    """The one object that a name means. Raises ``UsageError``, and ``NotFound`` with where it may be all the same: on
-    nodes that are ``missing``, or others than ``node``."""
+    """Returns the single object that a name refers to.
+
+    Raises ``UsageError`` if it is ambiguous, or ``NotFound`` with a hint about unsearched nodes: the ``missing`` ones,
+    or all but ``node``.
+    """
     keys = matches(snapshot, name, kinds)
     if len(keys) > 1:
         raise UsageError(ambiguity_message(snapshot, name, keys))
@@ -160,8 +164,10 @@ def resolve_name(
 
 
 def on_node(snapshot: Snapshot, node: str) -> Snapshot:
-    """The snapshot with the containers and tasks of one node only; ``node`` is its name, its ID, the head of one
-    or ``self``, and empty for all. Raises ``UsageError`` and ``NotFound``."""
+    """Returns the snapshot with only one node's containers and tasks.
+
+    ``node`` is a name, ID, ID prefix or ``self``; empty means all. Raises ``UsageError`` and ``NotFound``.
+    """
     id = node_id(snapshot, node)
     if not id:
         return snapshot
@@ -171,8 +177,7 @@ def on_node(snapshot: Snapshot, node: str) -> Snapshot:
 
 
 def node_id(snapshot: Snapshot, node: str) -> str:
-    """The ID of the node that is meant; empty for all, and for a plain engine, which is no node. Raises
-    ``UsageError`` and ``NotFound``."""
+    """Resolves a node to its ID; empty for all nodes or a standalone engine. Raises ``UsageError`` and ``NotFound``."""
     if not node or (snapshot.engine and not snapshot.nodes and node in ("self", snapshot.engine.name)):
         return ""
     candidates = [n for n in snapshot.nodes.values() if node in (n.name, n.id)]

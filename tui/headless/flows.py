@@ -1,4 +1,4 @@
-"""``flows``: who talks to whom, by the connections of the last minute."""
+"""``flows``: traffic between services and containers, based on the last minute's connections."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Prints a row per pair, the most connections first; the exit code. Raises ``BackendError`` and ``UsageError``."""
+    """Prints a row per pair, busiest first, and returns the exit code. Raises ``BackendError`` and ``UsageError``."""
     if len(args.positionals) > 1:
         raise UsageError(f"flows takes one name, not {' and '.join(args.positionals)}")
     with ClusterWatch(cluster) as watch:
@@ -40,7 +40,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
         )
         networks = frozenset(one.id for one in result.snapshot.networks.values() if one.is_swarm)
         cluster.watch(Interest(kinds=_NEED.kinds, networks=networks, traffic=True))
-        # Replicas are told apart where one is meant.
+        # Show individual replicas if the name refers to one.
         tasks = args.tasks or (key is not None and key.kind is not Kind.SERVICE)
         traffic = await _read(cluster, watch, args.timeout, tasks=tasks)
     snapshot = cluster.snapshot
@@ -71,7 +71,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 
 
 async def _read(cluster: Cluster, watch: ClusterWatch, limit: float, *, tasks: bool) -> Traffic:
-    """Waits until all nodes that can be read were, or for so many seconds; a moment longer for names of addresses."""
+    """Waits up to ``limit`` seconds for all readable nodes, then briefly for reverse DNS names."""
     deadline = time.monotonic() + limit
     while True:
         snapshot, left = cluster.snapshot, deadline - time.monotonic()

@@ -1,4 +1,4 @@
-"""``forward``: ports of a container on this machine, until ctrl-c."""
+"""``forward``: forwards container ports to this machine until ctrl-c."""
 
 from __future__ import annotations
 

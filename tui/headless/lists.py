@@ -1,4 +1,4 @@
-"""``ps``, ``nodes``, ``services``, ``images`` and their like: the lists of the screen, with their order and filters."""
+"""``ps``, ``nodes``, ``services``, ``images`` and so on: the UI's lists, with the same order and filters."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ from tui.tables.tasks import TASKS
 if TYPE_CHECKING:
     from backends.ssh.report import Reach
 
-#: Up to this many running tasks, all are read to judge the services; beyond, only those of services that lack replicas.
+#: Up to this many running tasks, all are read to assess service health; above it, only those of degraded services.
 _FEW_TASKS = 500
-#: A filter by state means also containers and tasks that are over.
+#: A filter by state also includes stopped containers and past tasks.
 _STATES = re.compile(r"(?:^|\s)!?state!?=")
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
 _DATA = frozenset({Kind.CONFIG, Kind.SECRET})
@@ -50,13 +50,13 @@ class ListCommand:
     kinds: frozenset[Kind] = _SWARM
     """Kinds to wait for, beside that of ``table``."""
     everywhere: bool = False
-    """True to ask each node's own engine."""
+    """True to query each node's own engine."""
     current: Callable[[Any], bool] = lambda _: True
     """True for rows that are shown without ``--all``."""
 
     @property
     def need(self) -> Need:
-        # Stacks are told by their services.
+        # Stacks are derived from their services.
         kind = Kind.SERVICE if self.table.kind is Kind.STACK else self.table.kind
         own = frozenset({kind} if kind else ())
         return Need(self.kinds | own, own, everywhere=self.everywhere)
@@ -81,8 +81,10 @@ LISTS: dict[str, ListCommand] = {
 
 
 def filter_of(text: str, table: TableSpec[Any]) -> Filter:
-    """The filter that a text means. Raises ``UsageError`` where a part of it cannot be read: the screen shows how it
-    was taken, a script would not."""
+    """Compiles a filter.
+
+    Raises ``UsageError`` if any part is invalid, since a script cannot see how it was interpreted.
+    """
     compiled = compile_filter(text, table)
     if compiled.error:
         raise UsageError(compiled.error)
@@ -102,16 +104,16 @@ def ordered(table: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> l
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Waits for the list and prints it; the exit code. Raises ``BackendError`` and ``UsageError``."""
+    """Waits for the list, prints it and returns the exit code. Raises ``BackendError`` and ``UsageError``."""
     command = LISTS[args.command]
-    filter = filter_of(args.filter, command.table)  # errors in it are reported before anything is asked
+    filter = filter_of(args.filter, command.table)  # report filter errors before sending any request
     table = command.table
     loads = table.measures.keys() & CONTAINERS.measures.keys() | {column.id for column in table.columns if column.group}
     if compared := sorted(filter.metrics & loads):
         raise UsageError(f"{args.command} does not measure {listing(compared)}; dnet-tui top does, for containers")
     need = command.need
     if filter.metrics:
-        # What is counted is more than what is listed.
+        # Counts depend on more kinds than the listed one.
         need = replace(need, kinds=need.kinds | command.table.depends)
         cluster.watch(Interest(kinds=command.watched | need.kinds))
     with ClusterWatch(cluster) as watch:
@@ -123,7 +125,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
             cluster.watch(Interest(kinds=need.kinds))
             result = await watch.settle(need, args.timeout)
         elif shows_health and (short := _degraded_services(result.snapshot)):
-            # Only their tasks tell why replicas are missing.
+            # Only their tasks show why replicas are missing.
             cluster.watch(Interest(kinds=need.kinds, services=short))
             result = await watch.settle(replace(need, services=short), args.timeout)
     ctx = RenderContext(result.snapshot, time.time(), reach=_reach(cluster, result.snapshot))

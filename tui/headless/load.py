@@ -1,4 +1,4 @@
-"""``top`` and ``stats``: CPU, memory, network and disk of containers, measured for a moment."""
+"""``top`` and ``stats``: a short sample of the containers' CPU, memory, network and disk usage."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ from tui.tables.top import TOP
 _NEED = Need(
     frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}), everywhere=True
 )
-#: Seconds between two tables at least.
+#: Minimum seconds between two tables.
 _PAUSE = 1.0
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Prints the load of all running containers, the busiest first, or of those that were named; the exit code."""
+    """Prints the load of all running containers or the named ones, busiest first. Returns the exit code."""
     filter = filter_of(args.filter, TOP)
     if args.command == "stats" and not args.positionals:
         raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
@@ -43,7 +43,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
         seen, missing = 0.0, result.skipped
         reported: tuple[SkippedNode, ...] | None = None
         while True:
-            # Replicas are replaced meanwhile.
+            # Resolve again each time, because replicas get replaced.
             named = _resolve_targets(cluster.snapshot, args, missing) if args.positionals else None
             late = await wait_for_metrics(cluster, watch, args.timeout, seen, named)
             ctx = RenderContext(cluster.snapshot, time.time())
@@ -69,8 +69,10 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 async def wait_for_metrics(
     cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
-    """Waits until each node that is read has new figures, of ``named`` containers and tasks those that they are on;
-    returns those that have none within the limit. Of engines that refuse us it was said before."""
+    """Waits for new metrics from every sampled node, or only from those that run the ``named`` containers and tasks.
+
+    Returns the nodes without metrics, except those that denied access, which were already reported.
+    """
     deadline = time.monotonic() + limit
     while True:
         snapshot = cluster.snapshot
@@ -101,8 +103,10 @@ def _new(snapshot: Snapshot, node_id: str, seen: float) -> bool:
 
 
 def _resolve_targets(snapshot: Snapshot, args: Arguments, missing: Sequence[SkippedNode]) -> Collection[Key]:
-    """The containers that the words mean: of a service all its replicas. Where only its task tells of one, the list
-    has the task. Raises ``NotFound`` and ``UsageError``."""
+    """Resolves the arguments to container and task keys; a service yields all its replicas.
+
+    Tasks are included for replicas whose container is not listed. Raises ``NotFound`` and ``UsageError``.
+    """
     keys: set[Key] = set()
     related = relations(snapshot)
     only_node = node_id(snapshot, args.node)

@@ -71,7 +71,7 @@ def _entries(entries: Iterable[tuple[str, str]]) -> Iterator[str]:
 
 
 def _paragraphs(text: str) -> Iterator[str]:
-    """Lets a help text flow; a sentence that begins a line begins a paragraph, and an indented line stands alone."""
+    """Reflows help text. A sentence that starts a line starts a paragraph, and an indented line stands alone."""
     ended = True
     for line in text.splitlines():
         example = line.startswith(" ")
@@ -81,5 +81,5 @@ def _paragraphs(text: str) -> Iterator[str]:
 
 
 def _text(text: str) -> str:
-    """Escapes what roff would obey, or print as a character that no shell takes."""
+    """Escapes characters that roff would interpret, or would print in a form that shells do not accept."""
     return "\\&" * text.startswith(".") + text.translate(_ESCAPES)

@@ -1,7 +1,7 @@
-"""Standard input and output as bytes, without ever blocking the event loop or changing the descriptors' flags.
+"""Byte I/O on the standard streams that never blocks the event loop or changes the descriptors' flags.
 
-Each descriptor has a daemon thread: a reader or writer that is stuck must not keep the program from ending, and
-files, pipes and terminals all behave the same that way.
+Each descriptor has a daemon thread, so a stuck reader or writer cannot keep the program from exiting, and files, pipes
+and terminals all behave the same.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ _READ_AHEAD, _MAX_BUFFERED = 8, 1024 * 1024
 
 
 class ThreadedWriter:
-    """Writes to a descriptor; ``put`` waits while it does not take more."""
+    """Writes to a descriptor from a thread. ``put`` waits while the buffer is full."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
         self._chunks: list[bytes] = []
         self._waiting = 0
-        """Bytes that are put and not written; only the loop's thread counts them."""
+        """Bytes queued but not yet written; only updated in the loop's thread."""
         self._finishing = False
         self._queued = threading.Condition()
         self._has_space = asyncio.Event()
@@ -36,7 +36,7 @@ class ThreadedWriter:
         threading.Thread(target=self._run, name=f"outlet {descriptor}", daemon=True).start()
 
     async def put(self, chunk: bytes) -> None:
-        """Writes, soon. Raises ``OSError`` (``BrokenPipeError``) where an earlier chunk could not be written."""
+        """Queues a chunk. Raises ``OSError`` (``BrokenPipeError``) if an earlier chunk could not be written."""
         await self._has_space.wait()
         if self._failed is not None:
             raise self._failed
@@ -68,7 +68,7 @@ class ThreadedWriter:
         self._call_in_loop(self._done.set)
 
     def _next(self) -> list[bytes]:
-        """All that waits: an engine's frames are small, and each would cost a change between the threads."""
+        """Returns all queued chunks. Engine frames are small, and each would otherwise cost a thread switch."""
         with self._queued:
             while not self._chunks and not self._finishing:
                 self._queued.wait()
@@ -80,7 +80,7 @@ class ThreadedWriter:
         while view:
             try:
                 view = view[os.write(self._descriptor, view) :]
-            except BlockingIOError:  # somebody else made it non-blocking
+            except BlockingIOError:  # another process made it non-blocking
                 select.select([], [self._descriptor], [])
 
     def _wrote(self, size: int) -> None:
@@ -104,7 +104,7 @@ class ThreadedReader:
         threading.Thread(target=self._run, name=f"inlet {descriptor}", daemon=True).start()
 
     async def read(self) -> bytes:
-        """The next bytes; ``b""`` at the end, which is read once."""
+        """Returns the next bytes, or ``b""`` exactly once at the end."""
         data = await self._chunks.get()
         self._free_slots.release()
         return data

@@ -1,4 +1,4 @@
-"""Rows on stdout: aligned, clean, coloured only on a terminal that wants it; sentences on stderr."""
+"""Plain output: aligned, sanitised rows on stdout, coloured only on a terminal, and messages on stderr."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from tui.text.clean import clean
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, Span, plain
 
-#: Sixteen colours, as terminals have them, by the design's tokens.
+#: ANSI codes for the theme's tokens.
 _COLOURS = {"ok": "32", "chg": "36", "warn": "33", "err": "31", "muted": "2", "faint": "2", "bold": "1"}
 _END = "\x1b[0m"
-#: Nodes that are named in one sentence; all are in the JSON.
+#: Maximum number of nodes named in one message; the JSON has all of them.
 _MAX_NAMES = 12
-#: Cells between two columns, and the most that a column is padded to.
+#: Gap between columns, and the maximum width that a column is padded to.
 _GAP, _MAX_COLUMN_WIDTH = 3, 72
 
 
@@ -31,7 +31,7 @@ class Style:
 
     colour: bool = False
     width: int = 0
-    """Cells that a row may take; 0 does not cut."""
+    """Maximum row width; 0 disables truncation."""
 
     @staticmethod
     def detect(environ: Mapping[str, str], *, no_color: bool = False, wide: bool = False) -> Style:
@@ -47,8 +47,10 @@ class Style:
 
 
 def table(titles: Sequence[str], rows: Sequence[Sequence[Line]], style: Style, aligns: str = "") -> None:
-    """Writes a table with its titles. Columns are as wide as their widest cell, but one endless name does not push
-    all others away: it stands out of its column instead. Nothing is cut; ``aligns`` has ``l`` or ``r`` a column."""
+    """Writes a table with a header. ``aligns`` has ``l`` or ``r`` per column.
+
+    Columns are as wide as their widest cell, up to a limit; a longer cell overflows instead of being truncated.
+    """
     cells = [[((title, "bold"),) for title in titles], *rows]
     cleaned = [[tuple((clean(text), tokens) for text, tokens in cell) for cell in row] for row in cells]
     sizes = [[sum(width(text) for text, _ in cell) for cell in row] for row in cleaned]
@@ -77,13 +79,12 @@ def line(row: Line, style: Style) -> None:
 
 
 def record(value: Mapping[str, Json]) -> None:
-    """Writes one JSON object on a line of its own. All beyond ASCII is escaped: nothing in it can do harm where it
-    is printed, and nothing is lost."""
+    """Writes a JSON object on one line. Non-ASCII is escaped, which is lossless and safe to print."""
     write(json.dumps(value, separators=(",", ":"), allow_nan=False) + "\n")
 
 
 def write(text: str) -> None:
-    """Writes to stdout. Raises ``BrokenPipeError`` where nobody reads any more."""
+    """Writes to stdout. Raises ``BrokenPipeError`` if the reader has gone away."""
     raw(text.encode("utf-8", "backslashreplace"))
 
 
@@ -93,12 +94,11 @@ def raw(data: bytes) -> None:
 
 
 def flush() -> None:
-    """Sends what was written."""
     sys.stdout.flush()
 
 
 def print_message(text: str) -> None:
-    """Writes a sentence to stderr, cleaned."""
+    """Writes a sanitised message to stderr, prefixed with the program's name."""
     sys.stderr.write(f"dnet-tui: {clean(text)}\n")
     sys.stderr.flush()
 
@@ -115,7 +115,7 @@ def print_error(error: BackendError) -> None:
 
 
 def print_skipped(nodes: Sequence[SkippedNode], as_json: bool) -> None:
-    """Lists nodes that could not be asked: on stderr, and as the last object of JSON output."""
+    """Reports the nodes that could not be queried: on stderr, and as the last object of JSON output."""
     by_reason: dict[tuple[str, str], list[str]] = {}
     for node in nodes:
         by_reason.setdefault((node.reason.rstrip("."), node.hint), []).append(node.node)

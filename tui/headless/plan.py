@@ -1,4 +1,4 @@
-"""``plan``: shows the effects and requests of a docker command. ``do`` begins the same way."""
+"""``plan``: shows the effects and requests of a docker command. ``do`` shares the planning."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ from tui.headless.arguments import Arguments
 from tui.headless.settle import ClusterWatch, ConnectedCluster, Need, settle_progress
 from tui.text.clean import clean
 
-#: Exit code of a command that is wrong or was not confirmed.
+#: Exit code for an invalid or unconfirmed command.
 USAGE_ERROR = 2
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``plan``; the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``plan`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     if print_usage(args):
         return 0
     prepared = await prepare(connection, args, Journal(None))
@@ -63,7 +63,7 @@ def print_usage(args: Arguments) -> bool:
 
 
 async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journal) -> tuple[Changer, Prepared] | None:
-    """Plans a docker command; prints errors in it and returns ``None``."""
+    """Plans a docker command. If it is invalid, prints the errors and returns ``None``."""
     await _wait_for_connection(connection, args.timeout)
     environment = _environment(connection)
     request = _parse(args, environment)
@@ -90,7 +90,7 @@ async def _wait_for_target_node(connection: ConnectedCluster, request: Request, 
         snapshot = (await watch.settle(Need(frozenset({Kind.NODE}) if request.node else frozenset()), limit)).snapshot
         if verb.node is None or request.node or not (verb.alone or verb.node(request, snapshot) is None):
             return
-        # Another node may have one of the same name.
+        # Another node may have an object with the same name.
         kinds = frozenset(
             {Kind.NODE, Kind.CONTAINER, *(kind for kind, _ in named_objects(request)), *(verb.needs & LOCAL_KINDS)}
         )
@@ -140,7 +140,7 @@ def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
 
 
 def _point_at(line: str, start: int, end: int) -> None:
-    """Prints a line without its secrets, and marks a part of it if that is still in its place."""
+    """Prints a line with secrets redacted, and underlines a span unless redaction has shifted it."""
     shown = redacted_text(line)
     plain.note(clean(f"  {shown}"))
     if shown[:end] == line[:end]:
@@ -158,7 +158,7 @@ def _show(plan: Plan) -> None:
 
 
 def plan_rows(plan: Plan) -> list[str]:
-    """A plan in words, a row each."""
+    """Returns a plan as lines of text."""
     rows = list(plan.main) or [f"{plan.title}."]
     rows += [f"  error      {format_diagnostic(finding)}" for finding in plan.errors]
     rows += [f"  know       {text}" for text in plan.all_warnings]

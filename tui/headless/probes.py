@@ -1,4 +1,4 @@
-"""Ways into nodes for commands that look into networks."""
+"""Starts the network probe on nodes, for commands that inspect networks."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ _HELPER = "--allow-helper starts a helper container there, which amounts to root
 
 
 async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-    """Enters nodes; says on stderr which could not be, and what would allow it."""
+    """Starts the probe on nodes. Failures are reported on stderr, with a hint."""
     results = await cluster.inside.check_access(node_ids)
     plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False)
     return results
 
 
 def inaccessible_nodes(results: Iterable[NodeAccess], snapshot: Snapshot) -> list[SkippedNode]:
-    """Returns the nodes that could not be entered, with what would allow it."""
+    """Returns the nodes on which the probe could not start, each with a hint."""
     return [
         SkippedNode(
             snapshot.node_name(result.node_id) or "this machine",

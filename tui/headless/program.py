@@ -1,5 +1,4 @@
-"""Runs one sub-command from start to end: opens the cluster, minds signals, and turns what went wrong into one
-sentence and an exit code."""
+"""Runs a sub-command: opens the cluster, handles signals, and turns errors into a message and an exit code."""
 
 from __future__ import annotations
 
@@ -31,9 +30,9 @@ from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 from tui.text.clean import clean
 
-#: Exit code of a command that was ended by a signal, less its number, as in shells.
+#: Added to the signal number to form the exit code, as in shells.
 _BY_SIGNAL = 128
-#: Exit code after a closed pipe, as of ``yes`` in ``yes | head``.
+#: Exit code after a closed pipe, like that of ``yes`` in ``yes | head``.
 _PIPE = _BY_SIGNAL + int(signal.SIGPIPE)
 #: Kinds that commands other than lists watch.
 _KINDS = {
@@ -53,16 +52,16 @@ _KINDS = {
     "recover": frozenset[Kind](),
     "compose": frozenset[Kind](),
 }
-#: Errors of a file or device that takes no more.
+#: Errors from a full or failing file or device.
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 #: Sub-commands that a read-only session refuses.
 _CHANGING = ("exec", "do", "forward")
-#: Sub-commands that read or write files of the user: guards and the journal, too.
+#: Sub-commands that use the user's files, including the configured guards and the journal.
 _WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "config")
 
 
 def run(options: StartOptions, args: Arguments) -> int:
-    """Runs the sub-command; the exit code."""
+    """Runs the sub-command and returns the exit code."""
     _configure_logging(options)
     config, problems = load_user_config()
     for problem in problems if args.command != "config" else ():
@@ -106,8 +105,10 @@ def _flush_stdout() -> None:
 
 
 async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[int]) -> int:
-    """Ends the work in good order on SIGINT, SIGTERM and SIGHUP, so that terminal and engine are left as found. A
-    change of several steps is finished first, except on SIGINT: its user is still there, and wants it to stop."""
+    """Shuts down cleanly on SIGINT, SIGTERM and SIGHUP, restoring the terminal and cleaning up on the engine.
+
+    A multi-step change is finished first, except on SIGINT, where the user is present and wants it to stop.
+    """
     task = asyncio.ensure_future(work)
     finishing: list[asyncio.Task[None]] = []
     if threading.current_thread() is threading.main_thread():
@@ -127,7 +128,7 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
                     )
 
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            if signal.getsignal(number) is not signal.SIG_IGN:  # nohup stays what it is
+            if signal.getsignal(number) is not signal.SIG_IGN:  # respect nohup
                 loop.add_signal_handler(number, on_signal, int(number))
     return await task
 
@@ -208,7 +209,7 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
 
 @contextlib.asynccontextmanager
 async def _connected(options: StartOptions, config: Settings, args: Arguments) -> AsyncIterator[ConnectedCluster]:
-    """The cluster that the options mean, connecting. Raises ``BackendError`` where they make no sense."""
+    """Yields the selected cluster while it connects. Raises ``BackendError`` for an invalid endpoint."""
     async with contextlib.AsyncExitStack() as stack:
         marks, context = ContextSettings(), "demo"
         interest = Interest(kinds=_watched(args.command))
@@ -257,7 +258,7 @@ def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:
 
 
 def _makes_changes(args: Arguments) -> bool:
-    """Tells whether a read-only session would refuse it."""
+    """Returns whether a read-only session would refuse the command."""
     if args.command == "cp":
         from tui.actions.copy_line import parse_copy
 

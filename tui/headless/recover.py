@@ -21,7 +21,7 @@ _ACTIONS = ("finish", "undo", "discard")
 
 
 def notice(connection: ConnectedCluster, args: Arguments) -> None:
-    """Says on stderr that a change in this cluster was interrupted."""
+    """Warns on stderr about interrupted changes in this cluster."""
     records, _ = abandoned(folder_of(do.journal_of(connection, args)))
     for record in records:
         if record.belongs_to(connection.cluster.snapshot):
@@ -31,7 +31,7 @@ def notice(connection: ConnectedCluster, args: Arguments) -> None:
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
-    """Runs ``recover``; the exit code. Raises ``UsageError`` and ``BackendError``."""
+    """Runs ``recover`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     action, *ids = args.positionals or ("",)
     if (args.positionals and action not in _ACTIONS) or len(ids) > 1:
         raise UsageError("recover takes finish, undo or discard, and the ID of one change")

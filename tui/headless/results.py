@@ -1,4 +1,4 @@
-"""Results of one command in several places: equal ones grouped, the worst exit code. Pure."""
+"""Results of running a command in several places: grouping, and the overall exit code."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 #: Commands that run at once.
 AT_ONCE = 16
-#: Bytes of each stream that are kept of each replica.
+#: Bytes kept per stream and replica.
 MAX_OUTPUT = 1024 * 1024
 _EXIT_INCOMPLETE = 3
 
@@ -21,7 +21,7 @@ class ExecResult:
     container_id: str
     node_id: str = ""
     code: int | None = None
-    """``None`` where it could not be started or waited for; ``problem`` says why, ``worst`` counts for it."""
+    """``None`` if it could not be started or waited for; ``problem`` then says why, and ``worst`` is used instead."""
     stdout: bytes = b""
     stderr: bytes = b""
     skipped: int = 0
@@ -55,7 +55,7 @@ class ResultGroup:
 
 
 def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
-    """Equal results together: those of most replicas first, then in the order of the replicas. Pure."""
+    """Groups identical results, largest group first, then in replica order."""
     by_key: dict[tuple[object, ...], list[ExecResult]] = {}
     for result in results:
         by_key.setdefault(result.group_key, []).append(result)
@@ -64,6 +64,6 @@ def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
 
 
 def worst(results: Sequence[ExecResult], any_skipped: bool) -> int:
-    """The exit code of all: the highest, and 3 where all went well but some could not be asked. Pure."""
+    """Returns the highest exit code, or 3 if all succeeded but some targets were unreachable."""
     code = max((result.worst for result in results), default=0)
     return code or (_EXIT_INCOMPLETE if any_skipped else 0)

@@ -1,4 +1,4 @@
-"""Waits until the cluster has answered: all needed kinds are listed, or nodes that cannot be asked are known."""
+"""Waits until all needed kinds are listed, or the nodes that cannot be queried are known."""
 
 from __future__ import annotations
 
@@ -15,21 +15,21 @@ from backends.quoting import command_line
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})
-#: Kinds whose rows tell of tasks, which a node that is down does not report.
+#: Kinds whose rows depend on tasks, which a node that is down does not report.
 _OF_TASKS = frozenset({Kind.SERVICE, Kind.TASK})
 _NOT_LIVE = _GONE | {LinkState.STALE}
 
 
 @dataclass(frozen=True, slots=True)
 class Need:
-    """Requirements of an answer."""
+    """The data that a command needs."""
 
     kinds: frozenset[Kind]
     """Kinds that must be listed, as far as the engine can list them."""
     required: frozenset[Kind] = frozenset()
-    """Kinds without which there is no answer."""
+    """Kinds without which the command fails."""
     everywhere: bool = False
-    """True to ask each node's own engine, false where the managers know it all."""
+    """True to query each node's own engine; false if the managers have all the data."""
     only: str = ""
     """The id of the one node whose engine is waited for; empty for all."""
     services: frozenset[str] = frozenset()
@@ -38,8 +38,7 @@ class Need:
 
 @dataclass(frozen=True, slots=True)
 class SkippedNode:
-    """A node that is missing in an answer, or of which old things are told. ``node`` and ``node_id`` are empty
-    where it is not even known which nodes there are."""
+    """A node whose data is missing or stale. ``node`` and ``node_id`` are empty if even the node list is unknown."""
 
     node: str
     node_id: str
@@ -49,31 +48,31 @@ class SkippedNode:
 
 @dataclass(frozen=True, slots=True)
 class SettleProgress:
-    """Progress of an answer."""
+    """Progress towards the data that a command needs."""
 
     failed: BackendError | None = None
-    """Error because of which there is no answer."""
+    """The error that prevents a result."""
     waiting: tuple[str, ...] = ()
     """Kinds that the engine has not listed yet."""
     pending: frozenset[str] = frozenset()
-    """Ids of nodes whose engines have yet to answer."""
+    """IDs of the nodes whose engines have not responded yet."""
 
     @property
     def complete(self) -> bool:
-        """True once the answer is complete."""
+        """True once nothing is outstanding."""
         return not self.waiting and not self.pending
 
 
 @dataclass(slots=True)
 class Settled:
-    """Answer: the snapshot, and the nodes missing in it."""
+    """The resulting snapshot, and the nodes missing from it."""
 
     snapshot: Snapshot
     skipped: tuple[SkippedNode, ...] = field(default=())
 
 
 def settle_progress(snapshot: Snapshot, need: Need) -> SettleProgress:
-    """Judges the progress of an answer. Pure."""
+    """Compares a snapshot with what is needed."""
     link = snapshot.link
     if link.state in _GONE:
         return SettleProgress(failed=Unreachable(link.problem or "The engine does not answer.", hint=link.hint))
@@ -130,13 +129,16 @@ def _pending(snapshot: Snapshot, node: Node, need: Need) -> bool:
 def skipped_nodes(
     snapshot: Snapshot, need: Need, late: frozenset[str] = frozenset(), limit: float = 0.0
 ) -> list[SkippedNode]:
-    """Nodes that the answer lacks, by name; ``late`` are ids of those that did not answer in ``limit`` seconds."""
+    """Returns the nodes with missing data, by name.
+
+    ``late`` are those that did not respond within ``limit`` seconds.
+    """
     skipped: list[SkippedNode] = []
     for node in sorted(_others(snapshot), key=lambda node: (node.name, node.id)):
         link = snapshot.links.get(node.id)
         if not need.everywhere:
             if node.state != "ready" and need.required & _OF_TASKS:
-                # The managers themselves cannot ask it: its tasks are told as it last told them.
+                # The managers cannot reach it either, so its tasks are as it last reported them.
                 skipped.append(SkippedNode(node.name, node.id, f"{node.state}; its tasks may have changed"))
         elif node.id in late:
             skipped.append(SkippedNode(node.name, node.id, f"no answer within {limit:g} s"))
@@ -191,7 +193,7 @@ class ClusterWatch:
         self._unsubscribe()
 
     async def change(self, seconds: float | None = None) -> bool:
-        """Waits for the next change, at most so long; whether there was one."""
+        """Waits up to ``seconds`` for the next change. Returns whether there was one."""
         try:
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
@@ -206,9 +208,11 @@ class ClusterWatch:
         self._changed.clear()
 
     async def settle(self, need: Need, limit: float, clock: Callable[[], float] = time.monotonic) -> Settled:
-        """Waits until the answer is whole, or for ``limit`` seconds where only other nodes' engines are missing.
-        Raises ``BackendError`` where there is none: the engine cannot be reached, does not answer in time, or
-        cannot tell."""
+        """Waits until all needed data has arrived. After ``limit`` seconds, other nodes that are still pending are
+        skipped.
+
+        Raises ``BackendError`` if the primary engine is unreachable, times out, or cannot provide the data.
+        """
         deadline = clock() + limit
         while True:
             self._changed.clear()

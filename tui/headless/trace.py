@@ -25,7 +25,7 @@ _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
 
 async def run(cluster: Cluster, args: Arguments) -> int:
-    """Prints the report; the exit code. Raises ``UsageError``."""
+    """Prints the report and returns the exit code. Raises ``UsageError``."""
     if len(args.positionals) != 2 or not all(map(str.strip, args.positionals)):
         raise UsageError("trace takes two ends: dnet-tui trace web db:5432")
     a, b = args.positionals
@@ -41,7 +41,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
             except (BackendError, LookupError):
                 resolved = False
             if not resolved:
-                # Only now other nodes are waited for: containers that are not swarm's are on their lists alone.
+                # Wait for other nodes only now: standalone containers appear only in their own node's list.
                 everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
                 cluster.watch(Interest(kinds=everywhere.kinds))
                 result = await watch.settle(everywhere, args.timeout)
@@ -51,7 +51,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
         raise UsageError(str(error.args[0])) from None
     except NotFound as error:
         plain.print_error(error)
-        return 3 if error.hint else 2  # a hint tells where it may be all the same
+        return 3 if error.hint else 2  # a hint means that it may exist on a node that was not searched
     except BackendError as error:
         plain.print_error(error)
         return 3

@@ -1,1 +1,1 @@
-"""Logs: what is kept of them, which lines are shown, and how one line looks. Pure; no Textual."""
+"""Log buffering, filtering and rendering, independent of Textual."""

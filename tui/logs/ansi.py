@@ -1,7 +1,7 @@
-"""Colours that programs write into their logs, as our own styles; every other escape sequence is dropped.
+"""Converts ANSI colours in logs to theme styles and drops every other escape sequence.
 
-Only SGR (ECMA-48 8.3.117) is understood, and of it only what has a token of ours: a log may not choose a colour
-that means something else on our screen, nor move the cursor, set the title or write the clipboard.
+Only SGR (ECMA-48 8.3.117) is interpreted, and only the codes that map to a theme token: a log must not be able to use a
+colour that means something else on screen, move the cursor, set the title or write to the clipboard.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def _apply(codes: str, colour: str, bold: bool) -> tuple[str, bool]:
 
 
 def spans(text: str) -> tuple[Span, ...]:
-    """The visible text of one log line with what we keep of its colours."""
+    """Returns the visible text of a log line as styled spans."""
     if "\x1b" not in text and "\x9b" not in text:
         return ((text, ""),)
     out: list[Span] = []
@@ -60,14 +60,14 @@ def spans(text: str) -> tuple[Span, ...]:
 
 
 def strip(text: str) -> str:
-    """The visible text only: what search, filter, copy and save work on."""
+    """Returns the visible text, which search, filter, copy and save operate on."""
     if "\x1b" not in text and "\x9b" not in text:
         return text
     return _ESCAPE.sub("", text)
 
 
 def last_state(text: str) -> str:
-    """Of a line that was rewritten after carriage returns, as progress bars do, the last text that was visible."""
+    """Returns the last visible text of a line that was overwritten using carriage returns, as progress bars do."""
     if "\r" not in text:
         return text
     return next((state for state in reversed(text.split("\r")) if strip(state).strip()), "")

@@ -1,7 +1,7 @@
-"""The lines of a log that are kept, in the order of time, and those of them that are shown.
+"""A bounded, time-ordered buffer of log lines with a filtered view.
 
-Appending must cost little: 20,000 lines a second may arrive. So nothing is laid out here, hits are looked for in
-new lines only, and the oldest lines go in large blocks.
+Appending must be cheap, since 20,000 lines a second may arrive: nothing is laid out here, only new lines are searched,
+and old lines are dropped in large blocks.
 """
 
 from __future__ import annotations
@@ -15,30 +15,30 @@ from backends.api import LogBatch, LogLine
 from tui.logs.ansi import strip
 from tui.logs.search import Search, search
 
-#: Seconds that a new line may be late and still stand where its time says. Later ones stand where they came: the clock
-#: of their node is wrong, and nobody who follows the end of the log would see them.
+#: Seconds a line may be late and still be sorted by its timestamp. Later lines stay in arrival order: their node's
+#: clock is wrong, and a user who follows the log would never see them.
 LATE = 1.0
-#: Most bytes of memory that the texts of one log take.
+#: Maximum memory for the text of one log, in bytes.
 MAX_BYTES = 64 * 1024 * 1024
 
 
 @dataclass(eq=False, slots=True)
 class LogNote:
-    """Note between two lines: skipped lines, a stream that ended, the reader's own mark. Its text may change."""
+    """A note between lines: skipped lines, the end of a stream, or a user's marker. Its text may change."""
 
     text: str
     style: str
-    """``warn`` for what was lost, ``faint`` for the rest."""
+    """``warn`` for lost lines, otherwise ``faint``."""
 
 
 Entry = LogLine | LogNote
 
 
 class LogBuffer:
-    """A bounded list of entries with a view of it.
+    """A bounded list of entries with a filtered view.
 
-    ``limit`` lines and ``MAX_BYTES`` are kept. The view is the whole list, or the indices of what is shown with
-    ``only_hits`` or with some sources hidden. Indices are of the whole log: entry ``first`` is the oldest kept.
+    Holds up to ``limit`` lines and ``MAX_BYTES``. The view is the whole list, or the visible indices if ``only_hits``
+    is set or sources are hidden. Indices count from the start of the log; ``first`` is the oldest one still stored.
     """
 
     def __init__(self, limit: int = 100_000) -> None:
@@ -49,21 +49,21 @@ class LogBuffer:
         self.first = 0
         self._bytes = 0
         self.dropped = 0
-        """Number of old lines that made room for new ones."""
+        """Number of old lines evicted."""
         self.skipped = 0
         self.received = 0
         self.hits: list[int] = []
-        """Indices of the lines that the search finds, but for those of hidden sources."""
+        """Indices of the lines that match the search, excluding hidden sources."""
         self.search = Search()
         self.only_hits = False
         self.hidden: frozenset[str] = frozenset()
         self.sources: dict[str, str] = {}
         """Sources in order of appearance, with their node."""
         self._times: list[float] = []
-        """The time at which each entry stands."""
+        """The sort time of each entry."""
         self._newest = float("-inf")
         self._arranged = 0
-        """Number of entries, from the first, that are in the order of time."""
+        """Number of leading entries that are sorted by time."""
 
     def __len__(self) -> int:
         """Counts the entries shown."""
@@ -71,7 +71,7 @@ class LogBuffer:
 
     @property
     def stored(self) -> int:
-        """Number of entries kept."""
+        """Number of entries stored, whether visible or not."""
         return len(self._entries)
 
     def __getitem__(self, position: int) -> Entry:
@@ -83,13 +83,13 @@ class LogBuffer:
         return position + self.first if self._shown is None else self._shown[position]
 
     def position(self, index: int) -> int:
-        """The position of the view at or behind an index of the whole log."""
+        """Returns the view position at or after a log index."""
         if self._shown is None:
             return min(max(index - self.first, 0), max(len(self._entries) - 1, 0))
         return min(bisect_left(self._shown, index), max(len(self._shown) - 1, 0))
 
     def is_hit(self, entry: Entry) -> bool:
-        """Tells whether the search finds an entry; what is hidden is none."""
+        """True if an entry matches the search and its source is not hidden."""
         return isinstance(entry, LogLine) and entry.source not in self.hidden and self.search.matches(strip(entry.text))
 
     def _visible(self, entry: Entry, hit: bool) -> bool:
@@ -113,8 +113,10 @@ class LogBuffer:
             index += 1
 
     def append(self, batch: LogBatch, *, past: bool = False) -> None:
-        """Takes lines in, preceded by a note where some were skipped. Those of a log's ``past`` stand where their time
-        says, however late they come."""
+        """Appends a batch, preceded by a note if lines were skipped.
+
+        ``past`` marks backlog lines, which are sorted by timestamp however late they arrive.
+        """
         if batch.skipped:
             self.skipped += batch.skipped
             self.mark(f"▲ {batch.skipped:,} lines skipped: the log is too fast", "warn")
@@ -131,7 +133,7 @@ class LogBuffer:
         self._trim()
 
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
-        """Notes where new lines will stand: one without a time behind what it came after."""
+        """Records the sort times of new lines; a line without a timestamp follows its predecessor."""
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._arranged == len(times)
         for line in lines:
@@ -150,8 +152,7 @@ class LogBuffer:
             self._arranged = len(times)
 
     def arrange(self, *indices: int) -> tuple[int, ...]:
-        """Puts what came late into its place, and returns where the entries at ``indices`` are now. Costs nothing where
-        all came in order."""
+        """Sorts late entries into place and returns the new positions of ``indices``. Free if all arrived in order."""
         times, done = self._times, self._arranged
         if done == len(times):
             return indices
@@ -166,7 +167,7 @@ class LogBuffer:
         return tuple(moved.get(index, index) for index in indices)
 
     def mark(self, text: str, style: str = "faint", at: float | None = None) -> LogNote:
-        """Puts a note after the newest line, or after those of a time."""
+        """Adds a note after the newest line, or at time ``at``."""
         note = LogNote(text, style)
         in_order = self._arranged == len(self._times)
         self._times.append(self._newest if at is None else min(at, self._newest))
@@ -194,7 +195,7 @@ class LogBuffer:
             self._shown = [index for index in self._shown if index >= self.first]
 
     def clear(self) -> None:
-        """Forgets all lines, as ``C`` does; counting goes on."""
+        """Discards all lines (``C``); indices keep counting."""
         self.first += len(self._entries)
         self._entries.clear()
         self._times.clear()

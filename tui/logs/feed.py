@@ -1,5 +1,7 @@
-"""Follows a log into a buffer: no line is lost or doubled when connections, engines or nodes fail meanwhile. What a
-manager does not pass on is read on the node's own engine."""
+"""Streams a log into a buffer without losing or duplicating lines when connections, engines or nodes fail.
+
+Lines that a manager does not relay are read from the node's own engine.
+"""
 
 from __future__ import annotations
 
@@ -18,28 +20,28 @@ from tui.logs.outages import Outages
 from tui.logs.seen import SeenLines
 from tui.logs.unreadable import Unreadable, unreadable
 
-#: Seconds before a lost log is asked for again, and at most.
+#: Initial and maximum retry delay for a lost log stream, in seconds.
 FIRST_RETRY, MAX_RETRY = 0.5, 4.0
-#: The past of a log has come when nothing more came for so many seconds, or, of a log that never rests, after so many.
+#: The backlog is complete after this many idle seconds, or, for a log that is never idle, after this many in total.
 BACKLOG_IDLE, BACKLOG_TIMEOUT = 0.5, 10.0
 #: Seconds that the rate is measured over.
 WINDOW = 2.0
-#: A manager passes on the logs of all nodes, and says nothing when one of them comes no more: a node that was cut off
-#: for some seconds sends nothing to those who followed before. So many seconds between two looks at whether all came,
-#: and while a node is known to be missing.
+#: A manager relays the logs of all nodes but does not report when one stops: a node that was disconnected for a few
+#: seconds sends nothing more to existing followers. Seconds between checks for missing lines, normally and while a node
+#: is known to be missing.
 CHECK, CHECK_MISSING = 10.0, 3.0
-#: Seconds that such a look takes, and takes at most where a node is silent.
+#: Normal duration of a check, and its timeout if a node does not respond, in seconds.
 CHECK_DURATION, CHECK_TIMEOUT = 1.0, 5.0
-#: Seconds that a line may be on its way.
+#: Seconds that a line may be in transit.
 GRACE = 2.0
-#: Of a log that is asked for again, so much is asked for twice: lines of several nodes do not come in order.
+#: Seconds of overlap when a log is requested again, since lines from several nodes arrive out of order.
 OVERLAP = 1.0
-#: Tasks whose newest lines are not further apart are thought to be writing at the same time.
+#: Tasks whose newest lines are within this many seconds of each other count as writing concurrently.
 CONCURRENT_WINDOW = 10.0
 
 
 class _Replay:
-    """Tells whether the lines that arrive are a log's past."""
+    """Detects whether arriving lines are still part of the log's backlog."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -48,7 +50,7 @@ class _Replay:
         self._over = False
 
     def __call__(self) -> bool:
-        """Asked with each arrival."""
+        """Call on each arrival; returns true while the backlog lasts."""
         now = self._clock()
         self._over = self._over or now - self._started > BACKLOG_TIMEOUT or now - self._last > BACKLOG_IDLE
         self._last = now
@@ -56,7 +58,7 @@ class _Replay:
 
 
 class LogFeed:
-    """Reads the log of ``key`` until it ends or ``stop`` is called; ``told`` is called after each batch."""
+    """Reads the log of ``key`` until it ends or ``stop`` is called; calls ``on_change`` after each batch."""
 
     def __init__(
         self,
@@ -70,7 +72,7 @@ class LogFeed:
         name: str = "",
         outages: Outages | None = None,
     ) -> None:
-        """``name`` and ``outages`` are for one of several feeds of a buffer: its notes begin with the name."""
+        """``name`` and ``outages`` are for feeds that share a buffer; ``name`` prefixes this feed's notes."""
         self._cluster = cluster
         self._key = key
         self._options = options
@@ -89,7 +91,7 @@ class LogFeed:
         self._from: float | None = None
         """Time from which to request the log again, if earlier than the newest lines."""
         self._engine_message = ""
-        """Last message of the engine in the log itself."""
+        """The engine's last message within the log stream."""
         self._known_ended: frozenset[str] = frozenset()
         """Tasks that had ended at the last check."""
         self._resumed = False
@@ -97,21 +99,19 @@ class LogFeed:
         self._end_reason = ""
         """Reason for the end, once all lines have arrived."""
         self._at_end: int | None = None
-        """Number of lines at its end."""
+        """Number of lines received when the log ended."""
         self.ended = ""
-        """Reason for the end as part of a sentence; empty while it follows."""
+        """Why the log ended, as a sentence fragment; empty while following."""
         self.waiting = True
-        """True until the engine has answered."""
+        """True until the engine has responded."""
         self.lost = False
         """True while the connection is lost."""
         self._unrelayed: dict[str, tuple[float, list[asyncio.Task[None]]]] = {}
-        """Nodes (by ID) from which the manager passes nothing on, with the time since when, and the readers of their
-        own engines."""
+        """Nodes (by ID) whose lines the manager does not relay, with the time since when and their direct readers."""
         self.unreadable: Unreadable | None = None
-        """Explanation where the log driver keeps nothing to read."""
+        """Set if the log driver does not support reading."""
 
     def start(self) -> None:
-        """Begins reading."""
         work = [self._run()]
         if self._key.kind is not Kind.CONTAINER:
             work.append(self._explain())
@@ -120,7 +120,7 @@ class LogFeed:
         self._tasks = [asyncio.create_task(one, name=f"log {self._key.id[:12]}") for one in work]
 
     def stop(self) -> None:
-        """Ends reading; harmless when it has ended."""
+        """Stops reading; safe to call after the log has ended."""
         for task in (*self._tasks, *(one for _, readers in self._unrelayed.values() for one in readers)):
             task.cancel()
 
@@ -131,11 +131,11 @@ class LogFeed:
 
     @property
     def over(self) -> str:
-        """Reason for the end as part of a sentence, also while the last lines arrive."""
+        """Why the log ended, as a sentence fragment; set while the last lines are still arriving."""
         return self.ended or (self._why_over() if self._is_over() else "")
 
     def rate(self) -> float:
-        """Lines a second over the last two seconds; what was written before that, the log's past, does not count."""
+        """Returns lines per second over the last two seconds, excluding the backlog."""
         now = self._clock()
         return sum(count for at, count in self._arrivals if now - at <= WINDOW) / WINDOW
 
@@ -219,7 +219,7 @@ class LogFeed:
     def _on_batch(self, batch: LogBatch) -> None:
         lines, past = batch.lines, self._past()
         if past and self._resumed:
-            # A little more was asked for: what is older than the part of the log that is shown.
+            # The request overlaps: drop lines older than the first one shown for their source.
             first = self._seen.first
             lines = tuple(line for line in lines if line.time is None or line.time >= first.get(line.source, line.time))
         if any(line.stream == ENGINE for line in lines):
@@ -245,19 +245,20 @@ class LogFeed:
         self._on_change()
 
     async def _read_remaining(self) -> None:
-        """Of a container that has ended: an engine often keeps back what had no newline from those who follow."""
+        """Reads an exited container's remaining output; engines often withhold an unterminated last line from
+        followers.
+        """
         with suppress(BackendError):
             async with self._cluster.logs(self._key, replace(self._resume_options(), follow=False)) as batches:
                 async for batch in batches:
                     self._on_batch(batch)
 
     def _is_running(self) -> bool:
-        """True for a running container."""
         container = self._cluster.snapshot.containers.get(self._key.id)
         return container is not None and container.state == "running"
 
     async def _until(self, condition: Callable[[], bool], limit: float | None = None) -> None:
-        """Waits for something about tasks or containers, for ``limit`` seconds at most."""
+        """Waits up to ``limit`` seconds for a condition on tasks or containers."""
         met = asyncio.Event()
 
         def changed(changes: Changes) -> None:
@@ -273,7 +274,7 @@ class LogFeed:
         finally:
             stop()
 
-    # Looking after it
+    # Monitoring
 
     async def _monitor(self) -> None:
         """Requests the log again when lines are missing."""
@@ -281,7 +282,7 @@ class LogFeed:
         self._known_ended = self._ended()
         self._note_missing(self._down())
         while True:
-            # At the end of a task it is checked at once: engines often keep its last lines from followers.
+            # Check as soon as a task ends: engines often withhold its last lines from followers.
             limit = CHECK_MISSING if self._unrelayed or self._is_over() else CHECK
             await self._until(lambda: not self._ended() <= self._known_ended, limit)
             self._known_ended = self._ended()
@@ -293,7 +294,7 @@ class LogFeed:
             except NotFound:
                 return self._finish("it was removed")
             if lines is None or self._reading is None:
-                continue  # whoever reads the log has found out as well, or will
+                continue  # the reader has noticed too, or will
             responding = {self._buffer.sources[by] for by, at in self._seen.newest.items() if at > before.get(by, 0.0)}
             responding = (responding - self._unrelayed.keys()) | {line.node_id for line in lines}
             back = self._note_missing((self._writing() | self._down()) - responding)
@@ -305,15 +306,17 @@ class LogFeed:
                 continue
             if not {line.source for line in late} <= self._known_ended:
                 self._buffer.mark("▲ some lines were missing: requested again", "warn")
-            # Of a task that is new since all was well, everything.
+            # For a task that started since the last good check, request everything.
             new = self._clock() - last_ok + GRACE
             starts = [self._seen.newest.get(line.source, (line.time or 0.0) - new) for line in late]
             self._restart_from(min([*starts, *back]))
 
     async def _newest(self) -> list[LogLine] | None:
-        """The newest line of each task on the nodes that answer; ``None`` where the manager does not. It is asked by
-        following: after a cut cable a manager may refuse to ask a node, and yet pass on what is followed.
-        Raises ``NotFound`` once it was removed."""
+        """Returns the newest line of each task on responding nodes; ``None`` if the manager does not respond.
+
+        Uses a follow request: after a network partition a manager may refuse to query a node yet still relay followed
+        logs. Raises ``NotFound`` if the object was removed.
+        """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
         loop, writing = asyncio.get_running_loop(), self._writing()
@@ -342,7 +345,7 @@ class LogFeed:
         return {tasks[by].node_id for by in self._seen.newest if by in tasks and not tasks[by].is_over}
 
     def _ended(self) -> frozenset[str]:
-        """The tasks of it that have ended."""
+        """Returns the IDs of the object's tasks that have ended."""
         tasks = self._cluster.snapshot.tasks.values()
         return frozenset(task.id for task in tasks if task.is_over and self._key.id in (task.id, task.service_id))
 
@@ -357,10 +360,10 @@ class LogFeed:
             return f"{node.name} does not answer: its log is not available"
         return "the log ended with its task"
 
-    # Nodes that the manager does not reach
+    # Nodes that the manager cannot reach
 
     def _tasks_on(self, node_id: str) -> list[Task]:
-        """The tasks of it that have a container on a node. Of a service only those that have not ended."""
+        """Returns the object's tasks that have a container on a node; for a service, only unfinished ones."""
         return [
             task
             for task in self._cluster.snapshot.tasks.values()
@@ -370,13 +373,15 @@ class LogFeed:
         ]
 
     def _down(self) -> set[str]:
-        """The nodes of its tasks that the swarm has lost: a manager waits for them in silence."""
+        """Returns the down nodes that run its tasks; a manager waits for these without reporting an error."""
         nodes = self._cluster.snapshot.nodes.values()
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Reads on the engines of nodes from which the manager passes nothing on; returns from when on the log of those
-        that are back is asked for again."""
+        """Starts direct readers for nodes that the manager does not relay, and stops those for nodes that are back.
+
+        Returns the times from which the recovered nodes' logs must be requested again.
+        """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
             at, readers = self._unrelayed.pop(node_id)
@@ -396,7 +401,7 @@ class LogFeed:
         return since
 
     async def _read_direct(self, task: Task, last: float | None) -> None:
-        """Reads the log of a task on its node's own engine; ``last`` is when the last line of the node came."""
+        """Reads a task's log from its node's engine; ``last`` is the time of the node's last line."""
         while True:
             try:
                 engine = await self._cluster.engine_at(task.node_id)
@@ -420,7 +425,7 @@ class LogFeed:
             await asyncio.sleep(MAX_RETRY)
 
     def _has_direct_readers(self) -> bool:
-        """Tells whether more may come from the engine of a node."""
+        """True if more lines may still arrive directly from a node's engine."""
         return any(
             not reader.done() and node_id not in self.missing
             for node_id, (_, readers) in self._unrelayed.items()
@@ -437,7 +442,7 @@ class LogFeed:
             before = self._received
             await asyncio.sleep(GRACE)
             lines = [line for line in lines if line.time and line.time > newest.get(line.source, 0.0)]
-            # Over a slow line, what was written earlier may still be coming.
+            # On a slow link, earlier lines may still be arriving.
             passed = max(newest.values(), default=0.0) > max((line.time or 0.0 for line in lines), default=0.0)
             if passed or self._received == before:
                 return lines
@@ -457,7 +462,7 @@ class LogFeed:
     # Log drivers
 
     async def _explain(self) -> None:
-        """Tells where a log driver is why nothing comes: a manager is silent about that."""
+        """Adds a note if the log driver is why no lines arrive; a manager does not report that."""
         self.unreadable = await unreadable(self._cluster, self._key)
         if self.unreadable is not None:
             self._buffer.mark(f"▲ {self._name}{self.unreadable.why}", "warn")

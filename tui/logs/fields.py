@@ -1,4 +1,4 @@
-"""Fields of structured log lines, JSON objects and logfmt: shown readable, and read by name."""
+"""Parses structured log lines (JSON and logfmt) for display and for searching by field."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from tui.text.span import Line, Span
 LEVELS = ("level", "lvl", "severity", "levelname", "log.level", "@l")
 _MESSAGES = ("message", "msg", "@message", "@m")
 _TIMES = ("time", "ts", "timestamp", "@timestamp", "@t")
-#: A date with a time of day, or seconds since the epoch from 2001 to 2033, also in thousandths down to nanoseconds.
+#: A date and time, or a Unix timestamp from 2001 to 2033 in seconds, milli-, micro- or nanoseconds.
 _TIME_STAMP = re.compile(
     r"\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)? ?(?:Z|UTC|[+-]\d\d(?::?\d\d)?(?: [A-Z]{3,5})?)?"
     r"|1\d{9}(?:\d{3}){0,3}(?:\.\d+)?|1\.\d+[eE]\+?0?9"
 )
 #: Levels as numbers: pino and bunyan.
 _NUMBERS = {"10": "trace", "20": "debug", "30": "info", "40": "warn", "50": "error", "60": "fatal"}
-#: Longer lines, and those with longer paths to a field, are shown as they are.
+#: Lines that are longer, or have longer field paths, are shown raw.
 _MAX_LINE, _MAX_PATH = 32 * 1024, 200
 
 _LEVEL = re.compile(
@@ -30,7 +30,7 @@ _LEVEL = re.compile(
     r"(?P<word>FATAL|CRITICAL|CRIT|ERROR|ERR|WARNING|WARN|INFO|NOTICE|DEBUG|TRACE)\b",
     re.IGNORECASE,
 )
-#: Styles of levels, from harmless to severe, by the letters in which their spellings agree.
+#: Level styles in increasing severity, keyed by the level's first three letters.
 STYLES = {
     **dict.fromkeys(("tra", "ver", "fin", "deb"), "muted"),
     **dict.fromkeys(("con", "inf", "not"), ""),
@@ -42,13 +42,13 @@ _PAIR = re.compile(rf'([\w.@/-]+)=(?:{_TEXT}(?=\s|$)|([^\s"]\S*|(?=\s|$)))(?:\s+
 
 
 def level(text: str) -> str:
-    """The style of a line's level, or empty where it names none."""
+    """Returns the style for a line's level, or an empty string if it has none."""
     match = _LEVEL.match(text[:80])
     return STYLES[match["word"][:3].lower()] if match else ""
 
 
 class _Object(list[tuple[str, Any]]):
-    """A JSON object as its pairs, so that repeated keys stay."""
+    """A JSON object as a list of pairs, which preserves duplicate keys."""
 
 
 class _Number(str):
@@ -61,8 +61,10 @@ _DECODER = json.JSONDecoder(object_pairs_hook=_Object, parse_int=_Number, parse_
 
 
 def readable(text: str) -> Line | None:
-    """A structured line as level, message, then all other fields as they were written; ``None`` for any other line.
-    Only its time stamp is left out: that of the engine stands before each line."""
+    """Formats a structured line as level, message and remaining fields; ``None`` for other lines.
+
+    Its own timestamp is omitted, since the engine's precedes each line.
+    """
     fields = _fields(text.strip()) if len(text) <= _MAX_LINE else None
     if not fields:
         return None
@@ -104,8 +106,10 @@ def _fields(text: str) -> list[tuple[str, str]] | None:
 
 
 def _flat(pairs: _Object, prefix: str = "") -> Iterator[tuple[str, str]]:
-    """The fields within fields by their path: ``request.method``. Raises ``ValueError`` for overlong paths, which would
-    multiply the size of the line."""
+    """Yields nested fields by dotted path, such as ``request.method``.
+
+    Raises ``ValueError`` for overlong paths, which would multiply the size of the line.
+    """
     if len(prefix) > _MAX_PATH:
         raise ValueError(prefix)
     for name, value in pairs:
@@ -131,8 +135,10 @@ def _unescaped(text: str) -> str:
 
 
 def reader(name: str) -> Callable[[str], str | None]:
-    """Reads one field out of lines, or ``None`` where they do not have it. It parses no line as a whole: a search looks
-    through many. A line that is not structured still has a level where it names one."""
+    """Returns a function that extracts one field from a line, or ``None`` if it is absent.
+
+    Lines are not fully parsed, since a search scans many. The level is also found in unstructured lines.
+    """
     levels = name.lower() in LEVELS
     names = tuple(one.lower() for one in LEVELS) if levels else (name.lower(),)
     value_pattern = re.compile(rf'(?:"\s*:\s*|=)(?:{_TEXT}|([^\s",}}\]]+))')

@@ -1,4 +1,4 @@
-"""Reads the ends of logs of failed tasks, each once."""
+"""Fetches the last log lines of failed tasks, once per task."""
 
 from __future__ import annotations
 
@@ -17,30 +17,30 @@ from tui.logs.fields import readable
 from tui.logs.unreadable import unreadable
 from tui.text.span import plain
 
-#: Seconds that the end of a log is waited for, and logs that are remembered.
+#: Read timeout in seconds, and the maximum number of cached logs.
 READ_TIMEOUT, MAX_CACHED = 8.0, 200
-#: Most characters of each line.
+#: Maximum characters per line.
 MAX_LENGTH = 2_000
 _OPTIONS = LogOptions(follow=False, tail=LOG_LINES)
 
 
 class LastLinesReader:
-    """Belongs to one connection."""
+    """Fetches and caches last log lines for one connection."""
 
     def __init__(self, cluster: Cluster, on_loaded: Callable[[Task], None]) -> None:
-        """``told`` is called with a task whose last words have come."""
+        """``on_loaded`` is called with a task once its lines have been fetched."""
         self._cluster, self._on_loaded = cluster, on_loaded
         self.by_task: Mapping[str, LastLogLines] = MappingProxyType({})
-        """Ends of logs, by task; replaced when one comes."""
+        """Last log lines by task ID; the mapping is replaced on each update."""
         self._running: set[asyncio.Task[None]] = set()
 
     def stop(self) -> None:
-        """Nobody waits for it any more."""
+        """Cancels pending reads."""
         for task in self._running:
             task.cancel()
 
     def request(self, task: Task) -> None:
-        """Asks for the end of a task's log unless that was done."""
+        """Starts fetching a task's last log lines, unless already requested."""
         if task.id not in self.by_task:
             self._store(task, LastLogLines(loading=True))
             work = asyncio.create_task(self._read(task), name="last words")
@@ -57,12 +57,14 @@ class LastLinesReader:
 
 
 async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
-    """The end of a task's log: of the managers, else of its node's own engine, which also knows whether its container
-    is still there."""
+    """Fetches a task's last log lines from the managers, falling back to its node's engine.
+
+    That engine also knows whether the container still exists.
+    """
     snapshot = cluster.snapshot
     node = snapshot.nodes.get(task.node_id)
     tail = LastLogLines()
-    if node is None or node.state != "down":  # a manager waits for such a node in silence
+    if node is None or node.state != "down":  # a manager would hang waiting for a down node
         tail = await _read_tail(cluster.logs(task.key, _OPTIONS))
     if tail.lines:
         return tail
@@ -83,7 +85,7 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
 
 
 async def _read_tail(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) -> LastLogLines:
-    """Raises ``NotFound`` where it is gone."""
+    """Raises ``NotFound`` if the container no longer exists."""
     lines: deque[str] = deque(maxlen=LOG_LINES)
     engine_messages: deque[str] = deque(maxlen=LOG_LINES)
     problem = ""

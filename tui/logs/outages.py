@@ -1,4 +1,4 @@
-"""Times in which a part of a log was not read, each said at its place in the log."""
+"""Tracks periods in which part of a log could not be read, and notes each at its position in the log."""
 
 from __future__ import annotations
 
@@ -20,32 +20,31 @@ class _Gap:
 
 
 class Outages:
-    """Shared by the feeds of one buffer: a node that does not answer is missing in the logs of many services, and is
-    said once."""
+    """Shared by the feeds of one buffer, so that an unresponsive node is reported once rather than per service."""
 
     def __init__(self, cluster: Cluster, buffer: LogBuffer) -> None:
         self._cluster, self._buffer = cluster, buffer
         self.missing: dict[str, _Gap] = {}
-        """Nodes that are not read, by ID."""
+        """Nodes whose lines are missing, by ID."""
         self._closed: list[_Gap] = []
         self._direct: set[str] = set()
         self._lost: set[object] = set()
 
     def lost(self, feed: object, why: object) -> None:
-        """A feed has lost its connection."""
+        """Records that a feed lost its connection."""
         if not self._lost:
             self._buffer.mark(f"▲ connection lost: {why}", "warn")
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """A feed has its connection, or does not want it any more."""
+        """Records that a feed is connected, or no longer needs a connection."""
         if feed in self._lost:
             self._lost.discard(feed)
             if not self._lost:
                 self._buffer.mark("connected again")
 
     def mark_unreadable(self, node_id: str, since: float | None) -> None:
-        """Neither the manager nor a node's own engine gives its lines, of which the last came at ``since``."""
+        """Records that neither the manager nor the node's engine delivers its lines; the last arrived at ``since``."""
         if node_id not in self.missing:
             note = self._buffer.mark(
                 f"▲ {self._name(node_id)}: not read from here on, its engine does not answer", "warn", since
@@ -54,7 +53,7 @@ class Outages:
         self._direct.discard(node_id)
 
     def mark_readable(self, node_id: str, *, direct: bool = False) -> None:
-        """The lines of a node come: from the manager, or ``direct`` from its own engine."""
+        """Records that a node's lines are arriving, via the manager or ``direct`` from its engine."""
         gap = self.missing.pop(node_id, None)
         name = self._name(node_id)
         if gap is not None:
@@ -68,7 +67,7 @@ class Outages:
             self._direct.discard(node_id)
 
     def fill_gaps(self, lines: Iterable[LogLine]) -> None:
-        """Lines that were read later may fill a gap."""
+        """Updates the notes of gaps that these late lines fill."""
         for gap in tuple(self._closed):
             if any(line.node_id == gap.node_id and gap.since < (line.time or 0.0) < gap.until for line in lines):
                 gap.note.text = f"{self._name(gap.node_id)} did not answer {_span(gap)}; its lines were read later"

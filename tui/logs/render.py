@@ -1,4 +1,4 @@
-"""Renders an entry of a log: time, source, level, text with hits, wrapped or cut."""
+"""Renders a log entry: time, source, level and text with highlighted matches, wrapped or truncated."""
 
 from __future__ import annotations
 
@@ -18,24 +18,22 @@ from tui.text.fit import cut_line, width
 from tui.text.search import CURRENT, HIT, marked
 from tui.text.span import Line, Span, plain
 
-#: Characters of a line that are laid out where it gets one row; enough for one that is mostly escape sequences.
+#: Characters laid out for an unwrapped line; enough even if it is mostly escape sequences.
 _UNWRAPPED = 4096
 
 
 @dataclass(frozen=True, slots=True)
 class LogDisplayOptions:
-    """Display options of the reader."""
-
     times: bool = True
     wrap: bool = True
     sources: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     """Source id → (label, style); empty hides the column, as for a single container."""
     source_width: int = 0
     narrow: bool = False
-    """80 columns: seconds without fractions."""
+    """For 80 columns: omit fractions of seconds."""
     ascii: bool = False
     raw: bool = False
-    """Structured and rewritten lines as they are."""
+    """Show structured and overwritten lines unprocessed."""
     local: Callable[[float], time.struct_time] = time.localtime
 
 
@@ -56,7 +54,7 @@ def _with_hits(text: Line, pattern: re.Pattern[str] | None, current: bool) -> Li
         else []
     )
     if current and not ranges:
-        # Found by what is not shown, such as a level: its first word tells where one is.
+        # The match is in a field that is not highlighted, such as the level: highlight the first word.
         ranges = [(0, max(1, len(content.split(" ", 1)[0])), style)]
     return marked(text, ranges)
 
@@ -139,7 +137,7 @@ _COLOURS = ("r1", "r2", "r3", "r4", "r5", "r6")
 
 
 def label(snapshot: Snapshot, source: str) -> tuple[str, str]:
-    """(``api.3``, node name) of a task or container id; the head of the id where nothing is known of it."""
+    """Returns (``api.3``, node name) for a task or container ID; a short ID if it is unknown."""
     task = snapshot.tasks.get(source)
     if task is not None:
         service = snapshot.services.get(task.service_id)

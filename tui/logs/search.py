@@ -1,4 +1,4 @@
-"""What is looked for in a log: a regular expression, and fields of structured lines (``level=error status>499``)."""
+"""Log search: a regular expression, and conditions on structured fields (``level=error status>499``)."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ _RANKS = {head: float(rank) for rank, head in enumerate(STYLES)}
 
 @dataclass(frozen=True, slots=True)
 class Search:
-    """What was typed, as a test of lines. ``problem`` tells why a part of it is taken literally."""
+    """A compiled search. ``problem`` explains why part of it is matched literally."""
 
     text: str = ""
     typing: bool = False
-    """Whether entering it may find less."""
+    """True if the search is provisional and may match fewer lines once submitted."""
     pattern: re.Pattern[str] | None = None
-    """What is marked in the lines found."""
+    """The pattern to highlight in matching lines."""
     problem: str = ""
     tests: tuple[Callable[[str], bool], ...] = ()
 
@@ -32,7 +32,6 @@ class Search:
         return bool(self.text)
 
     def matches(self, text: str) -> bool:
-        """Tells whether a line is a hit."""
         for test in self.tests:
             if not test(text):
                 return False
@@ -40,9 +39,10 @@ class Search:
 
 
 def search(text: str, *, typing: bool = False) -> Search:
-    """A search from what was typed. Words like ``status>499`` are about fields; the rest, or all where there are none,
-    is a regular expression, without regard to case unless a capital is in it. While ``typing``, a field's value is the
-    beginning of what it will be."""
+    """Compiles a search. Terms like ``status>499`` test fields; the rest is a smart-case regular expression.
+
+    While ``typing``, field values match as prefixes.
+    """
     if not text:
         return Search()
     words = split(text)
@@ -75,7 +75,7 @@ def _expression(text: str) -> tuple[re.Pattern[str], str]:
 
 
 def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[str], bool], str]:
-    """A line without the field is searched for the words as they were typed."""
+    """Builds the test for one field term; a line without the field is searched for the term's literal text."""
     read, typed = reader(name), f"{name}{sign}{value}"
     rank = _rank if name.lower() in LEVELS else _number
     if sign not in ("=", "!="):

@@ -1,5 +1,4 @@
-"""The lines of a log that have come, to know those that come again: an engine that was restarted, or asked anew, sends
-lines that were shown already."""
+"""Deduplicates log lines, which an engine sends again after a restart or a repeated request."""
 
 from __future__ import annotations
 
@@ -8,7 +7,7 @@ from math import inf
 
 from backends.api import LogLine
 
-#: Lines that are remembered at least; twice as many at most, which is what a log page keeps anyway.
+#: Minimum number of lines remembered; the maximum is twice that, which is what a log page stores anyway.
 REMEMBERED = 50_000
 
 
@@ -17,8 +16,10 @@ def _line_hash(line: LogLine) -> int:
 
 
 class SeenLines:
-    """Knows a line by its source, stream, time to the nanosecond and text, so that a clock that was set back costs no
-    line. What is older than all that is remembered has come as well."""
+    """Identifies lines by source, stream, nanosecond timestamp and text, so none is lost if a clock is set back.
+
+    Lines older than everything remembered count as seen.
+    """
 
     def __init__(self, remembered: int = REMEMBERED) -> None:
         self._remembered = remembered
@@ -26,16 +27,16 @@ class SeenLines:
         self._old: set[int] = set()
         """Hashes of lines: no text is kept."""
         self._turned: dict[str, float] = {}
-        """``newest`` when the young became the old."""
+        """The value of ``newest`` at the last generation swap."""
         self._forgotten: dict[str, float] = {}
         """Up to when lines are no longer remembered, by source."""
         self.newest: dict[str, float] = {}
         """The time of the newest line, by source."""
         self.first: dict[str, float] = {}
-        """The time of the line that came first, by source."""
+        """The time of the first line received, by source."""
 
     def new(self, lines: Iterable[LogLine]) -> tuple[LogLine, ...]:
-        """Filters out lines that came before."""
+        """Returns the lines that have not been seen before."""
         unseen = []
         for line in lines:
             time, source = line.time, line.source

@@ -1,4 +1,4 @@
-"""Which logs belong to an object, and who writes to them."""
+"""Finds the logs that belong to an object, and the replicas that write to them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.details.container import container_name
 
 
 def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
-    """The logs of some objects: of a stack those of its services, of a compose project those of its containers."""
+    """Expands objects to their logs: a stack to its services, a Compose project to its containers."""
 
     def each() -> Iterator[Key]:
         for key in keys:
@@ -37,7 +37,7 @@ def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
 
 
 def replica(snapshot: Snapshot, source: str) -> str:
-    """The name that a task shares with those before and after it, ``shop_api.3``; a container's with its node."""
+    """Returns a task's slot name, such as ``shop_api.3``, or a container's name with its node."""
     task, container = snapshot.tasks.get(source), snapshot.containers.get(source)
     if task is not None:
         return relations(snapshot).task_name(task)
@@ -47,8 +47,10 @@ def replica(snapshot: Snapshot, source: str) -> str:
 
 
 def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> dict[str, str]:
-    """Who writes to some logs: names in order, each with the ID of its newest task or container. ``seen`` are those
-    that have written."""
+    """Maps the sorted names of the replicas writing to these logs to their newest task or container ID.
+
+    ``seen`` lists the sources that have already written.
+    """
     sources = {source for source in seen if source}
     for key in logs:
         tasks = relations(snapshot).tasks_of(key.id)
@@ -59,5 +61,5 @@ def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> di
         return (task.created or 0.0) if task is not None else 0.0
 
     by_name = {replica(snapshot, source): source for source in sorted(sources, key=created)}
-    # Slot 10 stands behind slot 9.
+    # Sort slot 10 after slot 9.
     return dict(sorted(by_name.items(), key=lambda one: (one[0].rpartition(".")[0], len(one[0]), one[0])))

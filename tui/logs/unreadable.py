@@ -1,4 +1,4 @@
-"""Why a log stays empty although the program writes: its log driver keeps nothing that an engine can read."""
+"""Detects logs that are empty because the log driver does not support reading."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from backends.state.drivers import readable
 
 
 class Unreadable(NamedTuple):
-    """Two sentence parts, each short enough for a line."""
+    """The reason and the fix, each short enough for one line."""
 
     why: str
     fix: str
-    """The command that makes its output readable from then on."""
+    """How to make future output readable."""
 
 
 #: Path of the log driver in an object's JSON, and the keys of its name and options.
@@ -28,7 +28,7 @@ _DRIVER_PATHS: Mapping[Kind, tuple[tuple[str, ...], str, str]] = {
 
 
 async def unreadable(cluster: Cluster, key: Key) -> Unreadable | None:
-    """Asks for the log driver of ``key``; ``None`` where its log can be read, or that cannot be known."""
+    """Inspects the log driver of ``key``; ``None`` if its log is readable or that cannot be determined."""
     try:
         document = await cluster.inspect(key)
     except BackendError:
@@ -37,7 +37,7 @@ async def unreadable(cluster: Cluster, key: Key) -> Unreadable | None:
 
 
 def check_log_driver(document: Json, key: Key, snapshot: Snapshot) -> Unreadable | None:
-    """The same of an object's JSON."""
+    """Like ``unreadable``, given the object's inspect JSON."""
     path, name, options = _DRIVER_PATHS[key.kind]
     config = _lookup(document, path)
     driver, chosen = "", {}
@@ -75,7 +75,7 @@ def _lookup(value: Json, path: tuple[str, ...]) -> Json:
 
 
 def _nodes(key: Key, snapshot: Snapshot) -> Iterator[str]:
-    """Node on which it runs, or ran."""
+    """Yields the nodes on which the object runs or ran."""
     if key.kind is Kind.CONTAINER:
         container = snapshot.containers.get(key.id)
         if container is not None:

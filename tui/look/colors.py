@@ -1,4 +1,4 @@
-"""The colour tables of ``design/README.md`` section 2, (dark, light), chosen by hand for each depth."""
+"""Colour tables for each colour depth, as (dark, light) pairs."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ TRUE: Final[Mapping[str, Pair]] = {
     "r6": ("#9db4ff", "#3f4fb5"),
 }
 
-#: Indices of the 256 colours.
+#: Indices into the 256-colour palette.
 INDEX: Final[Mapping[str, tuple[int, int]]] = {
     "bg": (233, 231),
     "surf": (234, 255),
@@ -76,7 +76,7 @@ INDEX: Final[Mapping[str, tuple[int, int]]] = {
     "r6": (147, 61),
 }
 
-#: The terminal's own 16 colours; what is absent is its default.
+#: The terminal's own 16 colours; missing tokens use its default.
 ANSI: Final[Mapping[str, int]] = {
     "line": 8,
     "faint": 8,
@@ -98,11 +98,11 @@ ANSI: Final[Mapping[str, int]] = {
 
 
 def rgb_of_index(index: int) -> tuple[int, int, int]:
-    """A colour that Rich turns back into exactly this index (16 to 255) of the 256.
+    """Returns an RGB colour that Rich converts back to exactly this 256-colour index (16 to 255).
 
-    Textual converts every palette colour to RGB on its way to the terminal, and Rich takes the nearest index again.
-    For the cube its answer is the index we began with. For the greys it divides by 25 steps of lightness, which does
-    not meet the terminal's own greys (8, 18, … 238); so the middle of its step stands for them.
+    Textual converts every palette colour to RGB, and Rich then picks the nearest index. That round-trips for the colour
+    cube. For greys, Rich uses 25 lightness steps that do not match the terminal's (8, 18, … 238), so the middle of
+    Rich's step is used.
     """
     if 232 <= index <= 255 or index == 231:
         level = 255 if index == 231 else round((index - 231) * 255 / 25)

@@ -1,4 +1,4 @@
-"""Symbols, state words, gauges and histograms; every one has an ASCII form (``design/README.md`` section 3)."""
+"""Symbols, state labels, gauges and histograms, each with an ASCII fallback."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ SYMBOLS: Final[Mapping[str, tuple[str, str]]] = {
     "sorted-up": ("▴", "^"),
 }
 
-#: ASCII for what else we draw or write ourselves; characters of boxes and punctuation.
+#: ASCII fallbacks for box-drawing characters and punctuation.
 _OTHER: Final[Mapping[str, str]] = {
     **dict.fromkeys("┌┐└┘├┤┬┴┼╔╗╚╝╠╣╦╩╬┏┓┗┛┣┫┳┻╋╭╮╯╰╒╕╘╛╞╡╤╧┝┥┯┷┿", "+"),
     **dict.fromkeys("┃║╎╏┆┇", "|"),
@@ -74,8 +74,10 @@ ASCII: Final[Mapping[str, str]] = {**_OTHER, **dict(SYMBOLS.values())}
 
 
 def sym(name: str, ascii: bool = False) -> str:
-    """A symbol by name; unknown names raise ``KeyError``. Painters turn symbols into ASCII by themselves, so a
-    renderer asks for ASCII only where its layout depends on it."""
+    """Returns a symbol by name; raises ``KeyError`` for an unknown name.
+
+    Painters convert symbols to ASCII themselves, so pass ``ascii`` only if the layout depends on it.
+    """
     return SYMBOLS[name][ascii]
 
 
@@ -83,8 +85,8 @@ def _all(words: str, symbol: str, token: str) -> dict[str, tuple[str, str]]:
     return dict.fromkeys(words.split(), (symbol, token))
 
 
-#: The one list of state words: word → (symbol's name, token). Docker's words for tasks, nodes, containers, updates
-#: and events are in it beside the design's own.
+#: State → (symbol name, colour token), for Docker's task, node, container, update and event states and for dnet-tui's
+#: own.
 STATES: Final[Mapping[str, tuple[str, str]]] = {
     **_all("running healthy ready reachable live active up pass valid start started simulated", "ok", "ok"),
     **_all("starting updating connecting new allocated assigned accepted preparing restarting", "changing", "chg"),
@@ -93,7 +95,7 @@ STATES: Final[Mapping[str, tuple[str, str]]] = {
     **_all(
         "failing failed down refused rejected dead error oom unreachable denied invalid disconnected", "fail", "err"
     ),
-    # A job that is complete ended as meant: ``off``, as section 2 has it.
+    # A completed job ended as intended, so it is ``off``.
     **_all("complete completed shutdown stopped exited created remove removed absent", "ended", "off"),
     **_all("inactive none die kill stop destroy unused", "ended", "off"),
     **_all("drained drain", "drained", "off"),
@@ -104,14 +106,16 @@ _UNKNOWN: Final = ("unknown", "muted")
 
 
 def state_of(word: str) -> tuple[str, str]:
-    """Symbol and token of a state word; a word that is not in the list is not known."""
+    """Returns the symbol and colour token of a state; unlisted states are shown as unknown."""
     name, token = STATES.get(word, _UNKNOWN)
     return SYMBOLS[name][0], token
 
 
 def state(name: str, label: str = "", token: str = "") -> Line:
-    """``● healthy``: the dot in its colour, the word only where it is trouble or change (healthy is quiet).
-    ``said`` is written instead of the word (``updating 3/8``, ``up 6m``), ``token`` outranks the word's colour."""
+    """Draws ``● healthy``: a coloured symbol, with the text coloured only for problems and transitions.
+
+    ``label`` replaces the state's name (``updating 3/8``, ``up 6m``); ``token`` overrides its colour.
+    """
     symbol, default_token = state_of(name)
     tone = token or default_token
     word_style = {"ok": "", "off": "muted", "muted": "muted"}.get(tone, tone)
@@ -119,13 +123,16 @@ def state(name: str, label: str = "", token: str = "") -> Line:
 
 
 def health_state(name: str, label: str = "") -> Line:
-    """``state`` of an object whose health was judged: not to know it is trouble."""
+    """Like ``state``, for an evaluated health: ``unknown`` is shown as a warning."""
     return state(name, label, "warn" if name == "unknown" else "")
 
 
 def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:
-    """Bar: ``━`` for the used part (``muted`` unless ``tone``), ``─`` in ``line`` for the rest. Anything used
-    shows at least one cell, anything free leaves one. Always write "27 of 29" beside it."""
+    """Draws a bar: ``━`` for the used part (``muted`` unless ``tone`` is given), ``─`` for the rest.
+
+    Any usage fills at least one cell, and any free capacity leaves one. Always show the numbers ("27 of 29") next to
+    it.
+    """
     if cells <= 0:
         return ()
     full = 0
@@ -146,8 +153,10 @@ _BARS: Final = "▁▂▃▄▅▆▇█"
 def histogram(
     values: Sequence[float], cells: int, rows: int = 1, style: str = "muted", top: float = 0.0
 ) -> tuple[Line, ...]:
-    """The last ``cells`` values as bars of ``rows`` lines, the newest right; ``top`` 0 scales to the largest. No value
-    is a blank; zero is the lowest bar."""
+    """Draws the last ``cells`` values as bars ``rows`` lines high, newest on the right.
+
+    With ``top`` 0, scales to the largest value. NaN is blank; zero is the lowest bar.
+    """
     shown = list(values[-cells:]) if cells > 0 else []
     scale = top or max((value for value in shown if value == value), default=0.0) or 1.0
     eighths = [-1 if value != value else int(min(1.0, max(0.0, value) / scale) * (8 * rows - 0.001)) for value in shown]

@@ -1,4 +1,4 @@
-"""Textual themes that match our palettes, so that its own widgets (inputs, option lists, palette) fit in."""
+"""Textual themes that match the palettes, for Textual's own widgets (inputs, option lists, command palette)."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ STATE_VARIABLES = {
 
 
 def css_color(choice: ColorMode, token: str) -> str:
-    """A token as Textual's style sheets write it: ``#5cb8f5``, or ``ansi_cyan`` with 16 colours and fewer."""
+    """Returns a token's colour in Textual CSS syntax: ``#5cb8f5``, or ``ansi_cyan`` with 16 colours or fewer."""
     color = palette(choice).color(token)
     if choice.ansi:
         return "ansi_default" if color.is_default or color.number is None else f"ansi_{_NAMES16[color.number]}"
@@ -51,7 +51,7 @@ def variables(choice: ColorMode) -> dict[str, str]:
 
 
 def theme(choice: ColorMode) -> Theme:
-    """The Textual theme of a choice; its name is ``choice.name``."""
+    """Returns the Textual theme for a colour mode; its name is ``choice.name``."""
 
     def c(token: str) -> str:
         return css_color(choice, token)
@@ -61,11 +61,11 @@ def theme(choice: ColorMode) -> Theme:
         selection = f"#{red:02x}{green:02x}{blue:02x}"
     else:
         selection = c("accent") if choice.ansi else c("sel")
-    # Textual's own ANSI themes name what its generator leaves out; its style sheets fail without these.
+    # Textual's ANSI themes define these, but its generator does not; its style sheets fail without them.
     ansi_only = {
         "block-cursor-foreground": "ansi_black",
         "block-cursor-background": "ansi_white",
-        # Without colours the style has to mark it.
+        # Without colours, the text style must mark the cursor.
         "block-cursor-text-style": "bold underline" if choice.depth is Depth.MONO else "none",
         "block-cursor-blurred-text-style": "underline" if choice.depth is Depth.MONO else "bold",
         "ansi-background": "ansi_default",
@@ -128,7 +128,9 @@ def theme(choice: ColorMode) -> Theme:
 
 
 def install(app: App[Any], choice: ColorMode) -> None:
-    """Registers the theme of a choice with an app and switches to it. The app must have been made with
-    ``ansi_color=choice.ansi`` (or set ``app.ansi_color`` when the depth changes)."""
+    """Registers the theme for a colour mode and activates it.
+
+    The app must be created with ``ansi_color=choice.ansi`` (or set ``app.ansi_color`` when the depth changes).
+    """
     app.register_theme(theme(choice))
     app.theme = choice.name

@@ -1,4 +1,4 @@
-"""Abilities of the terminal, and the tokens of the design as Rich styles (``design/README.md`` section 2)."""
+"""Detects terminal capabilities and resolves style tokens to Rich styles."""
 
 from __future__ import annotations
 
@@ -41,14 +41,17 @@ class ColorMode(Struct, frozen=True):
         return self.depth in (Depth.C16, Depth.MONO)
 
 
-#: Terminals that show 24 bit colour without saying so in ``COLORTERM`` (which SSH seldom forwards).
+#: Terminals that support 24-bit colour even without ``COLORTERM``, which SSH rarely forwards.
 _TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "contour", "rio")
 _DEPTHS = {"truecolor": Depth.TRUE, "24bit": Depth.TRUE, "256": Depth.C256, "16": Depth.C16, "none": Depth.MONO}
 
 
 def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto") -> ColorMode:
-    """Detects depth and background. ``theme`` is ``auto dark light``, ``color`` ``auto truecolor 256 16 none``; others
-    raise ``ValueError``. An explicit option outranks ``NO_COLOR``, which outranks what the terminal says."""
+    """Detects colour depth and background.
+
+    ``theme`` is ``auto dark light`` and ``color`` is ``auto truecolor 256 16 none``; other values raise ``ValueError``.
+    An explicit option overrides ``NO_COLOR``, which overrides terminal detection.
+    """
     if theme not in ("auto", "dark", "light"):
         raise ValueError(f"theme must be auto, dark or light, not {theme}")
     if color != "auto" and color not in _DEPTHS:
@@ -69,14 +72,17 @@ def _depth(environ: Mapping[str, str]) -> Depth:
 
 
 def _dark(environ: Mapping[str, str]) -> bool:
-    """``COLORFGBG`` (rxvt, Konsole) names the background's colour last: 7 and the bright ones but 8 are light."""
+    """Reads the background from the last field of ``COLORFGBG`` (rxvt, Konsole): 7 and above, except 8, are light."""
     background = environ.get("COLORFGBG", "").rpartition(";")[2]
     return not (background.isdigit() and int(background) >= 7 and int(background) != 8)
 
 
 def wants_ascii(environ: Mapping[str, str], option: str = "auto") -> bool:
-    """Decides whether to draw in ASCII only: ``option`` is ``auto yes no``. Locales with another character set than
-    UTF-8 and terminals without our symbols need it; no locale (``C``) tells nothing, as is usual over SSH."""
+    """Decides whether to draw in ASCII only; ``option`` is ``auto yes no``.
+
+    ASCII is needed for non-UTF-8 locales and terminals that lack the symbols. The ``C`` locale, common over SSH, is no
+    evidence either way.
+    """
     if option != "auto":
         return option == "yes"
     if environ.get("TERM", "").lower() in ("dumb", "linux", "vt100", "vt220"):
@@ -87,9 +93,12 @@ def wants_ascii(environ: Mapping[str, str], option: str = "auto") -> bool:
 
 
 def prepare(choice: ColorMode, environ: MutableMapping[str, str]) -> None:
-    """Tells Textual what we draw with. Textual reads ``TEXTUAL_…`` while it is imported and ``NO_COLOR`` when an app is
-    made: call it before, with ``os.environ``."""
-    # After it has drawn, a key waits for up to two of these periods. Nothing here draws that often by itself.
+    """Configures Textual through ``environ``.
+
+    Call it with ``os.environ`` before importing Textual, which reads ``TEXTUAL_…`` on import and ``NO_COLOR`` when an
+    app is created.
+    """
+    # After a paint, a key waits up to two frame periods. Nothing here repaints at this rate by itself.
     environ["TEXTUAL_FPS"] = "200"
     environ["TEXTUAL_COLOR_SYSTEM"] = {Depth.TRUE: "truecolor", Depth.C256: "256"}.get(choice.depth, "standard")
     if choice.depth is Depth.MONO:
@@ -98,9 +107,9 @@ def prepare(choice: ColorMode, environ: MutableMapping[str, str]) -> None:
         environ.pop("NO_COLOR", None)
 
 
-#: With less than 256 colours these backgrounds are attributes …
+#: With fewer than 256 colours, these backgrounds become attributes …
 _BACK16: Final = {"sel": "reverse", "selx": "bold", "shade": "dim", "field": "underline", "fieldf": "underline"}
-#: … and without any colour what must stand out is reversed.
+#: … and without colour, highlights are reversed.
 _BACK_MONO: Final = _BACK16 | dict.fromkeys(
     ("accent", "prodbg", "stagebg", "ok", "chg", "warn", "err", "text", "strong"), "reverse"
 )
@@ -111,14 +120,14 @@ _CURSOR: Final = ("sel", "selx")
 
 
 class Palette:
-    """The tokens for one :class:`Choice`; see :mod:`tui.text.span` for the words."""
+    """Resolves tokens for one :class:`ColorMode`; see :mod:`tui.text.span` for the style syntax."""
 
     def __init__(self, choice: ColorMode) -> None:
         self.choice = choice
         self._styles: dict[str, Style] = {}
 
     def color(self, token: str) -> Color:
-        """The colour of a token, the terminal's default where it has none of its own."""
+        """Returns a token's colour, or the terminal's default if it has none."""
         if token not in TOKENS:
             raise KeyError(token)
         side = 0 if self.choice.dark else 1
@@ -134,15 +143,18 @@ class Palette:
                 return Color.default()
 
     def resolve(self, style: str) -> Style:
-        """The Rich style of words such as ``"err bold on_sel"``; of two colours the later wins, attributes add up;
-        without a colour it is ``text`` on ``bg``. Cached. Unknown words raise ``KeyError``."""
+        """Returns the cached Rich style for a string such as ``"err bold on_sel"``.
+
+        The last colour wins and attributes accumulate; the default is ``text`` on ``bg``. Unknown words raise
+        ``KeyError``.
+        """
         resolved = self._styles.get(style)
         if resolved is None:
             resolved = self._styles[style] = self._parse(style)
         return resolved
 
     def escaped(self, spans: Iterable[Span]) -> str:
-        """Clean spans with the escape codes of their styles, as Textual writes them."""
+        """Renders sanitized spans with ANSI escape codes, as Textual would."""
         system = _SYSTEMS.get(self.choice.depth, ColorSystem.STANDARD)
         return "".join([self.resolve(style).render(text, color_system=system) for text, style in spans])
 
@@ -177,7 +189,7 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Words of the chips are white in both themes: ``strong`` of the light one is dark."""
+        """Returns the text colour on a badge: white in both themes, since the light theme's ``strong`` is dark."""
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)
         match self.choice.depth:
@@ -191,5 +203,5 @@ class Palette:
 
 @lru_cache(maxsize=16)
 def palette(choice: ColorMode) -> Palette:
-    """The palette of a choice (one object each)."""
+    """Returns the cached palette for a colour mode."""
     return Palette(choice)

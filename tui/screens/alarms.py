@@ -1,4 +1,4 @@
-"""The alarms of a session: followed whatever page is shown, also while the terminal is lent, and told of once."""
+"""Evaluates a session's alarms on every page, even during a shell or editor, and notifies once per alarm."""
 
 from __future__ import annotations
 
@@ -23,19 +23,19 @@ from tui.screens.protocol import ScreenUi
 from tui.text.ago import stamp
 from tui.text.clean import clean
 
-#: Seconds between two looks: many changes are looked at together.
+#: Seconds between evaluations, so that changes are handled in batches.
 CHECK_INTERVAL = 1.0
-#: The same after a look at more than ``MANY`` events; and the events after which it is looked at once, well before the
-#: history lets go of them.
+#: The interval after a batch of more than ``FLOOD_EVENTS`` events. ``MAX_PENDING_EVENTS`` triggers an immediate
+#: evaluation, well before the history drops them.
 FLOOD_CHECK_INTERVAL, FLOOD_EVENTS, MAX_PENDING_EVENTS = 3.0, 600, 3000
-#: Seconds that the user's command has, and how many run at once.
+#: Timeout of the user's command in seconds, and how many may run concurrently.
 COMMAND_TIMEOUT, MAX_COMMANDS = 10.0, 4
-#: Alarms that a message names at most.
+#: Maximum number of alarms listed in one message.
 _MAX_LISTED = 4
 
 
 class AlarmWatcher:
-    """Belongs to one session on the main screen."""
+    """Watches the alarms of one session on the main screen."""
 
     def __init__(self, screen: ScreenUi) -> None:
         self._screen, self._session = screen, screen.session
@@ -45,9 +45,9 @@ class AlarmWatcher:
         self._seen = self._session.cluster.events.total
         self._unread: tuple[Alarm, ...] = ()
         self._more = 0
-        """Unread ones that are only counted: nobody may look for days."""
+        """Number of further unread alarms. They are only counted, since the screen may be unattended for days."""
         self._message = ""
-        """What the message on the screen says of ``_unread``."""
+        """The on-screen message about ``_unread``."""
         self._command_slots = asyncio.Semaphore(MAX_COMMANDS)
         self._next: asyncio.TimerHandle | None = None
         self._interval = CHECK_INTERVAL
@@ -55,7 +55,7 @@ class AlarmWatcher:
         self.check()
 
     def close(self) -> None:
-        """Another session is shown."""
+        """Stops watching."""
         self._unsubscribe()
         if self._next is not None:
             self._next.cancel()
@@ -66,7 +66,7 @@ class AlarmWatcher:
         )
 
     def _schedule_check(self, seconds: float) -> None:
-        """Looks then, unless it does sooner."""
+        """Schedules a check in ``seconds``, unless one is due sooner."""
         loop = asyncio.get_running_loop()
         if self._next is not None:
             if self._next.when() <= loop.time() + seconds:
@@ -75,28 +75,28 @@ class AlarmWatcher:
         self._next = loop.call_later(seconds, self.check)
 
     def check(self) -> None:
-        """Looks at what has changed, and tells what rings."""
+        """Evaluates the rules against what has changed, and notifies of alarms that fire."""
         self._next = None
         cluster, now = self._session.cluster, self._session.clock()
         if cluster.snapshot.link.state is not LinkState.LIVE:
-            return  # events wait
+            return  # the events stay queued
         events, self._seen = cluster.events.after(self._seen), cluster.events.total
         self._interval = FLOOD_CHECK_INTERVAL if len(events) > FLOOD_EVENTS else CHECK_INTERVAL
         self.state = follow(self.state, cluster.snapshot, events, now)
         if self.state.fired:
             from tui.tables.alarms import ALARMS
 
-            # The list opens at the newest one, which a filter may hide.
+            # The list opens at the newest alarm, which a filter could hide.
             history, newest = self._screen.nav, ALARMS.key(self.state.fired[0])
             history.remember(replace(history.last_in_view("alarms"), cursor=newest, filter=""))
             self.notify(self.state.fired)
         if now < self.state.next < float("inf"):
             self._schedule_check(max(CHECK_INTERVAL, self.state.next - now))
 
-    # Telling
+    # Notifications
 
     def notify(self, fired: Sequence[Alarm]) -> None:
-        """Tells of alarms in the ways of their rules; of a trial, which has no rule, in all that are in use."""
+        """Notifies through the channels of each alarm's rule. A test alarm has no rule and uses all channels in use."""
         channels = {rule.id: rule.channels for rule in self.state.rules}
         channels[""] = sum(channels.values(), ())
         bell, message, terminal, command = (
@@ -112,12 +112,12 @@ class AlarmWatcher:
             self._screen.start_task(self._run(alarm), "the alarm command")
 
     def _show(self, alarms: Sequence[Alarm]) -> None:
-        """Shows a message until a key. What nobody has read yet stays in it."""
+        """Shows a message until the next key press. Unread alarms stay in it."""
         toast, key = self._screen.toast, self._screen.keymap.key("alarm.go")
         unread = bool(self._message) and self._message in toast.text
         others = toast.text.replace(self._message, "").strip("\n") if unread else toast.text
         combined = (*(self._unread if unread else ()), *alarms)
-        # Of those that are not named, an error is kept for its colour.
+        # Of the unlisted alarms, keep one error so that the message gets its colour.
         self._unread = (
             *combined[:_MAX_LISTED],
             *sorted(combined[_MAX_LISTED:], key=lambda one: one.severity != "err")[:1],
@@ -129,7 +129,10 @@ class AlarmWatcher:
         toast.show_message("\n".join(filter(None, (others, self._message))), "err" if bad else "warn")
 
     async def _run(self, alarm: Alarm) -> None:
-        """Runs the user's command: no text of the swarm is among its words, and no shell reads it."""
+        """Runs the user's alarm command without a shell.
+
+        Text from the swarm goes to stdin, never into the arguments.
+        """
         program, *args = self._command
         payload = {
             "rule": alarm.rule,
@@ -177,7 +180,7 @@ class AlarmWatcher:
     # Keys
 
     def go(self) -> None:
-        """Goes to what the message tells of that this key has taken away; else to the list of alarms."""
+        """Opens the object named in the message that this key dismissed, or else the alarm list."""
         read = bool(self._message) and self._message in self._screen.toast.dismissed_text
         key = self._unread[0].key if read and len(self._unread) == 1 else None
         exists = key is not None and key.kind is not Kind.SWARM and get(self._screen.cluster.snapshot, key) is not None
@@ -186,12 +189,12 @@ class AlarmWatcher:
         )
 
     def send_test(self) -> None:
-        """Tells of an alarm that is none."""
+        """Sends a test alarm."""
         key, now = Key(Kind.SWARM, ""), self._session.clock()
         self.notify([Alarm(rule="", about="", key=key, name="test", severity="warn", why="this is a trial", since=now)])
 
     def silence(self, alarm: Alarm) -> None:
-        """Silences a rule for a name, for good: it is written into the configuration."""
+        """Permanently silences a rule for one name by writing it to the configuration."""
         alarm_rule = self.state.rule_of(alarm)
         rules = [
             replace(alarm_rule, off=(*alarm_rule.off, alarm.name)) if rule is alarm_rule else rule

@@ -1,4 +1,4 @@
-"""Copies between this machine and containers that go on while one works: begun, shown, ended."""
+"""Background file copies between this machine and containers."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ if TYPE_CHECKING:
     from tui.actions.copy_line import CopyLine
     from tui.screens.protocol import ScreenUi
 
-#: Ended copies that stay in sight.
+#: Number of finished copies that stay visible.
 _SHOWN = 3
 
 
 @dataclass(slots=True, eq=False)
 class Copy:
-    """Copy under way, or ended."""
+    """A running or finished copy."""
 
     label: str
     """``~/logo.svg → web.1:/srv``."""
@@ -40,14 +40,14 @@ class Copy:
     progress: CopyProgress = field(default_factory=CopyProgress)
     task: asyncio.Task[None] | None = None
     outcome: str = ""
-    """How it ended; empty while it goes on."""
+    """Result text; empty while it is running."""
     good: bool = False
     destination: str = ""
-    """Its place in the container, once it was copied there."""
+    """Path in the container, once it has been copied there."""
     cancelled: bool = False
 
     def row(self, now: float, cells: int) -> Line:
-        """One row: what is copied, and how far it is."""
+        """Renders the label and the progress or result as one row."""
         if self.outcome:
             name, tone = ("check", "ok") if self.good else ("ended", "muted") if self.cancelled else ("fail", "err")
             mark = (f"{sym(name)} ", tone)
@@ -76,11 +76,10 @@ class Copies:
 
     @property
     def running(self) -> Sequence[Copy]:
-        """Those that have not ended."""
         return [copy for copy in self.all if not copy.outcome]
 
     def start(self, key: Key, copied: CopyLine) -> Copy:
-        """Starts a copy; its end is told."""
+        """Starts a copy in the background and reports its result."""
         remote = f"{copied.name}:{copied.path}"
         label = f"{copied.local} → {remote}" if copied.into else f"{remote} → {copied.local}"
         copy = Copy(label, self._screen.session.clock())
@@ -89,7 +88,7 @@ class Copies:
         return copy
 
     def cancel(self) -> bool:
-        """Ends the newest that goes on; ``False`` where there is none."""
+        """Cancels the newest running copy. Returns ``False`` if there is none."""
         copy = next(iter(reversed(self.running)), None)
         if copy is None or copy.task is None:
             return False
@@ -97,7 +96,7 @@ class Copies:
         return True
 
     async def close(self) -> None:
-        """Ends all, and waits until nothing half done is left."""
+        """Cancels all copies and waits for their cleanup."""
         tasks = [copy.task for copy in self.running if copy.task is not None]
         for task in tasks:
             task.cancel()
@@ -144,7 +143,7 @@ class Copies:
                 self._screen.show_message(f"copied {copy.label}")
 
     def rows(self, now: float, cells: int) -> tuple[Line, ...]:
-        """Rows of those that go on, and of the last ones that ended."""
+        """Returns rows for the running copies and the most recently finished ones."""
         shown = [copy for copy in self.all if not copy.outcome or copy in self.all[-_SHOWN:]]
         rows = tuple(copy.row(now, cells) for copy in shown)
         ends = ((f"{self._screen.keymap.key('files.end')} ends the newest copy", "faint"),)

@@ -1,4 +1,4 @@
-"""Runs a command of the user's configuration: it has the terminal until it ends and enter is pressed."""
+"""Runs a custom command from the configuration. It has the terminal until it exits and enter is pressed."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from tui.terminal.editor import EditorError, run_in_terminal
 if TYPE_CHECKING:
     from tui.screens.protocol import ScreenUi
 
-#: Runs its arguments, then waits: what a program printed would be gone with it.
+#: Shell script that runs its arguments and then waits, so that their output can be read.
 RUN_AND_WAIT = (
     '"$@"; code=$?; printf "\\n%s ended with exit %s; enter goes back. " "$1" "$code"; read -r _; exit "$code"'
 )
 
 
 async def run_custom_command(screen: ScreenUi, key: Key, name: str) -> None:
-    """Runs it for a row, after a question where the configuration wants one."""
+    """Runs a custom command for a row, with a confirmation if it is configured to ask."""
     action = screen.keymap.by_id(f"own.{name}")
     command = action.run if action is not None else None
     if not isinstance(command, CustomCommand):

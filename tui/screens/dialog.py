@@ -1,4 +1,4 @@
-"""A box over the page: a question, or a choice of a few. It takes keys only while it has them."""
+"""Dialogs shown over the page. A dialog receives keys only while it has the focus."""
 
 from __future__ import annotations
 
@@ -20,19 +20,21 @@ from tui.text.span import BLANK, Line, Span, line
 from tui.widgets.bar import Bar
 from tui.widgets.paint import painter_of
 
-#: Cells of a box that stands in the middle, at most.
+#: Maximum width of a centred dialog, in cells.
 WIDTH = 104
-#: Minimum screen width for a box that does not take all of it.
+#: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
 
 
 def answer_key(screen: ScreenUi, key: str, confirm_label: str, answer: Callable[[bool], None]) -> None:
-    """The rule of every dialog, for a key that is none of its own: ``y`` confirms, ``n`` declines, and any other key
-    says so. ``does`` is what ``y`` does; empty where there is nothing to confirm."""
+    """Handles a key that a dialog does not use itself: ``y`` confirms, ``n`` declines, others show a hint.
+
+    ``confirm_label`` describes ``y``; it is empty if there is nothing to confirm.
+    """
     guard = screen.input_guard
     if key == "y" and confirm_label:
         guard.expect_rest_of_answer("es")
-        # Held down, it would answer one question after the other.
+        # A held key would otherwise confirm one prompt after another.
         guard.call_if_fresh_press(lambda: answer(True))
     elif key == "n":
         guard.expect_rest_of_answer("o")
@@ -46,99 +48,99 @@ def answer_key(screen: ScreenUi, key: str, confirm_label: str, answer: Callable[
 
 
 class Button(Struct, frozen=True):
-    """Button; ``act`` is given to :meth:`Content.chosen`."""
+    """A dialog button; ``act`` is passed to :meth:`Dialog.on_button`."""
 
     label: str
     act: str
 
 
 class Dialog:
-    """Content of a box and its keys. ``at`` is the field or button that has the focus, from 0.
+    """Content and key handling of a dialog. ``at`` is the index of the focused field or button.
 
-    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` are the same in every box: ``press`` takes them only as text.
+    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` work the same in every dialog; ``press`` may only take them as text.
     """
 
     docked = True
-    """Over the detail, beside which the list goes on; else in the middle."""
+    """Whether it covers the detail pane, leaving the list usable, instead of being centred."""
     tone = "accent"
-    """Colour of its frame."""
+    """Border colour."""
     fields = 0
     """Number of fields before the buttons."""
     width = WIDTH
-    """Cells at most where it stands in the middle."""
+    """Maximum width in cells when centred."""
     cursor = -1
-    """Row of its body that stays in sight; -1 for none."""
+    """Body row to keep visible; -1 for none."""
     confirm_act = "go"
-    """Act of the button that ``y`` presses. While that cannot be pressed yet, its act is ``closed``."""
+    """``act`` of the button that ``y`` presses. While that button is disabled, its ``act`` is ``closed``."""
     confirm_label = "does it"
-    """What ``y`` does, for the row of keys."""
+    """Key hint for ``y``."""
 
     def __init__(self) -> None:
         self.at = 0
 
     @property
     def typing(self) -> bool:
-        """Tells whether letters go into a field."""
+        """Whether letters go into a field."""
         return self.at < self.fields
 
     @property
     def yes(self) -> str:
-        """The act of ``y``; empty where there is nothing to confirm."""
+        """The ``act`` that ``y`` triggers; empty if there is nothing to confirm."""
         return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
 
     def all_keys(self) -> Sequence[tuple[str, str]]:
-        """Its own keys, after ``y`` where that confirms."""
+        """Returns the key hints, starting with ``y`` if it confirms."""
         return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
 
     def title(self) -> str:
-        """Returns the title in the upper edge."""
+        """Returns the title in the top border."""
         raise NotImplementedError
 
     def note(self) -> str:
-        """Returns the text at the right of the upper edge."""
+        """Returns the text at the right of the top border."""
         return ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Its rows at a width; painted anew at each key and frame."""
+        """Returns the body rows for a width. Called on every key and frame."""
         raise NotImplementedError
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Rows above the buttons that stay in sight while the others scroll."""
+        """Returns the rows pinned above the buttons while the body scrolls."""
         return ()
 
     def buttons(self) -> Sequence[Button]:
-        """Its buttons, the safe one first."""
+        """Returns the buttons, the safe one first."""
         return ()
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        """Keys and what they do, for its lower edge and the last row."""
+        """Returns (key, label) hints for the bottom border and the footer."""
         return ()
 
     def on_button(self, act: str) -> None:
-        """A button was pressed, or ``cancel`` by ``esc``."""
+        """Handles a button press; ``esc`` arrives as ``cancel``."""
 
     def intercept_key(self, key: str, character: str | None) -> bool:
-        """Takes a key before it is one of every box: a list that is open has ``tab`` and ``esc``."""
+        """Handles a key before the common dialog keys; an open suggestion list needs ``tab`` and ``esc``."""
         return False
 
     def press(self, key: str, character: str | None) -> bool:
-        """A key that is not one of every box; ``False`` where it means nothing."""
+        """Handles a key other than the common dialog keys. Returns ``False`` if it is unused."""
         return False
 
     def act(self, name: str) -> bool:
-        """Does an action of ``tui.actions.keys.modes``, by its id; ``False`` where it means nothing here."""
+        """Runs an action of ``tui.actions.keys.modes`` by ID. Returns ``False`` if it does not apply."""
         return False
 
     def paste(self, text: str) -> None:
-        """Pasted text."""
+        """Handles pasted text."""
 
     def is_relevant(self, ctx: RenderContext) -> bool:
-        """Tells whether it still makes sense; a question that nobody wants answered any more is closed."""
+        """Returns whether the dialog still applies. If not, as for a withdrawn question, it is closed."""
         return True
 
 
 class DialogWidget(Widget):
-    """Shows one content at a time. Keys come through the screen, not by the focus."""
+    """Shows one dialog at a time. Keys are routed by the screen, not by Textual's focus."""
 
     DEFAULT_CSS = """
     Box { layer: over; display: none; position: absolute; }
@@ -148,7 +150,7 @@ class DialogWidget(Widget):
         super().__init__(id=id)
         self.content: Dialog | None = None
         self.active = False
-        """Whether it has the keys."""
+        """Whether it receives the keys."""
         self._rows: list[Line] = []
         self._tail: list[Line] = []
         self._top = 0
@@ -156,7 +158,7 @@ class DialogWidget(Widget):
 
     @property
     def has_keys(self) -> bool:
-        """Tells whether keys go to it."""
+        """Whether a dialog is open and receives the keys."""
         return self.content is not None and self.active
 
     @cached_property
@@ -164,14 +166,14 @@ class DialogWidget(Widget):
         return cast(ScreenUi, self.screen)
 
     def open(self, content: Dialog) -> None:
-        """Shows a content, and gives it the keys."""
+        """Shows a dialog and focuses it."""
         self.content, self.active, self._top = content, True, 0
         self.display = True
         self.fit()
         self._screen.chrome.footer()
 
     def close(self) -> None:
-        """Takes it away; the list has the keys again."""
+        """Hides the dialog and returns the focus to the list."""
         if self.content is not None:
             self.content, self.active = None, False
             self._rows = []
@@ -179,13 +181,13 @@ class DialogWidget(Widget):
             self._screen.chrome.footer()
 
     def leave(self) -> None:
-        """Cancels its content and closes it."""
+        """Cancels and closes the dialog."""
         if self.content is not None:
             self.content.on_button("cancel")
         self.close()
 
     def activate(self, on: bool) -> None:
-        """Gives it the keys, or takes them."""
+        """Focuses or unfocuses the dialog."""
         self.active = on
         self.redraw()
         self._screen.chrome.footer()
@@ -193,7 +195,7 @@ class DialogWidget(Widget):
     # Keys
 
     def key(self, event: events.Key) -> bool:
-        """Takes a key while it has them."""
+        """Handles a key. Returns ``False`` if the dialog is not focused."""
         content = self.content
         if content is None or not self.active:
             return False
@@ -214,7 +216,7 @@ class DialogWidget(Widget):
             case "shift+tab":
                 content.at = (content.at - 1) % max(1, stops)
             case "enter" if content.at >= content.fields:
-                # Held down since a line was entered, it would answer what came of that.
+                # If enter is still held from submitting a line, it must not answer the resulting dialog.
                 self._screen.input_guard.call_if_fresh_press(lambda: self._choose(content))
             case "left" | "right" if content.at >= content.fields and content.buttons():
                 step = 1 if event.key == "right" else -1
@@ -232,13 +234,13 @@ class DialogWidget(Widget):
             self.redraw()
 
     def _choose(self, content: Dialog) -> None:
-        """Presses the button that has the focus."""
+        """Presses the focused button."""
         if self.content is content and content.at >= content.fields:
             content.on_button(content.buttons()[content.at - content.fields].act)
             self.redraw()
 
     def paste(self, text: str) -> bool:
-        """Takes pasted text while it has the keys."""
+        """Handles pasted text. Returns ``False`` if the dialog is not focused."""
         if not self.has_keys or self.content is None:
             return False
         self.content.paste(text)
@@ -262,7 +264,7 @@ class DialogWidget(Widget):
         return max(1, self.size.height - 2 - len(self._tail))
 
     def redraw(self) -> None:
-        """Something in it may be another; it is closed where it makes no sense any more."""
+        """Redraws the dialog, or closes it if it no longer applies."""
         if self.content is None:
             return
         if not self.content.is_relevant(self._screen.ctx):
@@ -273,7 +275,7 @@ class DialogWidget(Widget):
         self.fit()
 
     def fit(self) -> None:
-        """Lays it out for the size of the screen."""
+        """Lays the dialog out for the screen size."""
         content = self.content
         if content is None:
             return
@@ -340,7 +342,7 @@ class DialogWidget(Widget):
         return painter.strip(line(("│", tone), "  ", fit(row, width - 6), "  ", edge), width, base)
 
     def show_keys(self, bar: Bar, hint: Line) -> None:
-        """Its keys in the last row; there also the hint of the tab row, where it covers that."""
+        """Shows the key hints in the footer, or the status message if the dialog covers the tab bar."""
         content = self.content
         if hint and self._full_screen:
             bar.show([BarItem(hint)], base="on_surf")
@@ -349,7 +351,7 @@ class DialogWidget(Widget):
             bar.show([BarItem(row)], [BarItem((("  keys go to the box ", "muted"),), drop=1)], base="on_surf")
 
     def on_click(self, event: events.Click) -> None:
-        """A click on a button presses it; elsewhere it gives the box the keys."""
+        """Presses the clicked button, or else focuses the dialog."""
         event.stop()
         content = self.content
         if content is None:

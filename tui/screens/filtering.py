@@ -1,4 +1,4 @@
-"""Typing a filter or a search where it stands: in the title rule of the page."""
+"""Inline input of a filter or search in the page's title rule."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from tui.frame.line_edit import LineEdit
 from tui.screens.protocol import ScreenUi
 from tui.text.span import Line, line
 
-#: Keys that move the cursor of the list while one types.
+#: Keys that move the list cursor while typing.
 _MOVES = {"up": "cursor-up", "down": "cursor-down", "pageup": "page-up", "pagedown": "page-down"}
-#: Earlier texts that are kept.
+#: Maximum number of history entries.
 _MAX_HISTORY = 50
 
 
 class FilterInput:
-    """The state of typing; takes keys while it is on.
+    """State of the filter input; receives the keys while active.
 
-    It begins empty, as in ``less`` and k9s. As long as nothing was typed ``up`` and ``down`` walk through earlier
-    texts, the one that held before first; after that they move the cursor of the list.
+    Starts empty, as in ``less`` and k9s. Until something is typed, ``up`` and ``down`` browse the history, starting
+    with the current filter; afterwards they move the list cursor.
     """
 
     def __init__(self, screen: ScreenUi) -> None:
@@ -27,29 +27,29 @@ class FilterInput:
         self._edit: LineEdit | None = None
         self._before = ""
         self._history: list[str] = []
-        """Texts that were entered, the newest last; each once."""
+        """Earlier entries without duplicates, newest last."""
         self._at = 0
-        """Number of the earlier text in the line: 0 is none, 1 the newest."""
+        """Position in the history: 0 is none, 1 the newest."""
 
     @property
     def active(self) -> bool:
-        """Tells whether a filter is being typed."""
+        """Whether a filter is being typed."""
         return self._edit is not None
 
     def start(self, text: str) -> None:
-        """An empty line; ``text`` is what holds now."""
+        """Opens an empty input; ``text`` is the current filter."""
         self._before, self._at = text, 0
         self._remember(text)
         self._set(LineEdit(""))
         self._screen.chrome.footer()
 
     def reapply(self) -> None:
-        """Gives the page that has just opened what was typed while it was being made."""
+        """Passes a newly opened page what was typed while it was being mounted."""
         if self._edit is not None:
             self._set(self._edit)
 
     def end(self) -> None:
-        """Ends typing; the filter stays."""
+        """Closes the input and keeps the filter."""
         if self._edit is not None:
             text, self._edit = self._edit.text, None
             self._remember(text)
@@ -58,13 +58,13 @@ class FilterInput:
             self._screen.chrome.footer()
 
     def cancel(self) -> None:
-        """No filter."""
+        """Closes the input and clears the filter."""
         if self._edit is not None:
             self._edit = LineEdit("")
             self.end()
 
     def key(self, event: events.Key) -> bool:
-        """Takes a key while on."""
+        """Handles a key. Returns ``False`` if the input is not active."""
         if self._edit is None:
             return False
         match event.key:
@@ -86,8 +86,11 @@ class FilterInput:
         return True
 
     def paste(self, text: str) -> bool:
-        """Takes pasted text while on. A line end behind it is ``enter``: it changes nothing but the filter, and keys
-        that were typed while a link hung come as such a text."""
+        """Handles pasted text. Returns ``False`` if the input is not active.
+
+        A trailing newline acts as ``enter``: that only affects the filter, and keys typed over a stalled link arrive as
+        such a paste.
+        """
         if self._edit is None:
             return False
         self._set(self._edit.insert(text))
@@ -96,7 +99,7 @@ class FilterInput:
         return True
 
     def footer(self) -> Line:
-        """The keys of the line being typed."""
+        """Returns the key hints of the input."""
         searches = self._screen.page.searches
         pairs = [("enter", "finds" if searches else "keeps it"), ("esc", "clears"), ("^u", "empties the line")]
         if self._history and self._edit is not None and (self._at or not self._edit.text):
@@ -107,7 +110,7 @@ class FilterInput:
         return line(" ", titles.keys(*pairs))
 
     def _enter(self) -> None:
-        """A search for nothing is the last one again; a filter for nothing is none."""
+        """Submits the input. An empty search repeats the last one; an empty filter clears it."""
         repeat = self._screen.page.searches and self._edit is not None and not self._edit.text and self._before
         if repeat:
             self._edit = LineEdit.of(self._before)
@@ -116,7 +119,7 @@ class FilterInput:
             self._screen.page.act("next-match", ())
 
     def _browse_history(self, key: str) -> bool:
-        """Through earlier texts, where nothing was typed by hand; answers whether the key was for that."""
+        """Browses the history unless text was typed. Returns whether the key was consumed."""
         if self._edit is None or not self._history or (self._edit.text and not self._at):
             return False
         at = min(max(self._at + (1 if key == "up" else -1), 0), len(self._history))

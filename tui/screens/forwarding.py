@@ -9,7 +9,7 @@ from tui.screens.yes_no import YesNo
 
 
 async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
-    """Takes the words of the call ``forward``. Raises ``BackendError``."""
+    """Handles the arguments of the ``forward`` call. Raises ``BackendError``."""
     screen.hint(f"checking port {port} of {name}")
     try:
         opened = await screen.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))

@@ -1,4 +1,4 @@
-"""The question before helper containers run: they amount to root on their nodes."""
+"""Asks for consent before starting helper containers, which have root-equivalent access to their nodes."""
 
 from __future__ import annotations
 
@@ -21,14 +21,16 @@ from tui.text.span import BLANK, Line
 
 #: Cells from the start of a label to its value.
 _LABEL = 12
-#: Nodes that are left out of which the reason is said.
+#: Maximum number of skipped nodes listed with a reason.
 _MAX_SKIPPED = 4
 
 
 async def prepare_node_access(main: ScreenUi, node_ids: Iterable[str], *, optional: bool = True) -> bool:
-    """Enters nodes, and asks before helper containers run there: once in a run of the program. Returns whether to go
-    on; what was not entered stays unknown. ``without`` is false for what makes no sense there: then a "without" of
-    before is no answer."""
+    """Sets up access to the nodes' namespaces, asking once per run before starting helper containers.
+
+    Returns whether to continue; results for inaccessible nodes stay unknown. Pass ``optional=False`` if the operation
+    cannot work without helpers: the user is then asked even if they declined earlier.
+    """
     cluster, nodes = main.cluster, tuple(node_ids)
     for node_id in nodes:
         main.prompts.expect_login(node_id)
@@ -46,13 +48,13 @@ async def prepare_node_access(main: ScreenUi, node_ids: Iterable[str], *, option
 
 
 async def _sweep(cluster: Cluster, node_id: str) -> None:
-    """Removes what a killed dnet-tui has left on a node."""
+    """Removes what a killed dnet-tui process left on a node."""
     with contextlib.suppress(BackendError):
         await sweep(await cluster.engine_at(node_id))
 
 
 class HelperConsentDialog(Dialog):
-    """Says what will run where; going on without is the safe answer."""
+    """Explains what will run on which nodes. Continuing without helpers is the safe default."""
 
     docked = False
     tone = "warn"

@@ -1,4 +1,4 @@
-"""Which replicas a log shows, chosen from a list."""
+"""Dialog for selecting the replicas whose logs are shown."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class LogSourcesDialog(Dialog):
-    """Stands beside the log, which shows at once what is marked; without a mark all."""
+    """Docked beside the log, which immediately shows the marked replicas, or all if none is marked."""
 
     cursor = 1
 
@@ -29,7 +29,7 @@ class LogSourcesDialog(Dialog):
         super().__init__()
         self._screen, self._page = screen, page
         self._names = list(page.replicas)
-        """Stays in order while it is open; new ones come last."""
+        """Replica names in stable order; new ones are appended."""
 
     def title(self) -> str:
         return "Replicas"

@@ -1,4 +1,4 @@
-"""The one screen of the program: row 0, the tabs, a page, the keys; everything else is a page or a box over it."""
+"""The only screen: header, tab bar, a page and the footer. Everything else is a page or a dialog on it."""
 
 from __future__ import annotations
 
@@ -68,11 +68,11 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
-#: Seconds that the screen rests before the cluster is told what is on it.
+#: Seconds the screen must be idle before the cluster is told what is visible.
 WATCH_DELAY = 0.15
-#: Actions after which one types what is for a shell.
+#: Actions after which typed keys are meant for a shell.
 SHELLS = ("shell", "shell.node", "shell.tools", "shell.exec")
-#: The work of actions under way; kept here so that it is neither collected nor cancelled with a widget.
+#: Tasks of running actions, referenced here so that they are neither garbage-collected nor cancelled with a widget.
 _running: set[asyncio.Task[None]] = set()
 _CLASSES = ("-narrow", "-list-over", "-wide", "-huge", "-short", "-low")
 
@@ -84,7 +84,7 @@ class PageHost(Container):
 
 
 class MainScreen(Screen[None]):
-    """Shows one place at a time, takes all keys, and is the ``Ui`` of actions."""
+    """Shows one location at a time, routes all keys, and implements ``Ui`` for actions."""
 
     BLANK = True
     DEFAULT_CSS = """
@@ -118,27 +118,27 @@ class MainScreen(Screen[None]):
         self._shape = layout(80, 24)
         self._reshaped = (0, 0, "")
         self.remapped = remapped(keymap)
-        """Keys that texts name, as they are shown where they were remapped."""
+        """Replacement labels for the keys that texts mention and that the user has remapped."""
         self._tables: dict[str, TableSpec[Any]] = {}
         self.joining: Callable[[], tuple[str, ...]] = tuple
-        """Names of the machines whose join has no result yet."""
+        """Returns the names of the hosts whose join has no result yet."""
         self.traffic: Callable[[bool], Traffic | None] = lambda _: None
-        """Connections as of the last look at them."""
+        """Returns the latest sample of connections."""
         self.create_and_return: CreateAndReturn | None = None
-        """A form that was opened from where its name was wanted."""
+        """State of a form that was opened from a field that needs the new object's name."""
         self._shell_task: asyncio.Task[None] | None = None
-        """A shell that is being opened, or has the terminal."""
+        """Task of the shell that is being opened or has the terminal."""
         self._change_flow: ChangeFlow | None = None
         self._forwards: Forwards | None = None
         self._alarms: AlarmWatcher | None = None
         self._copies: Copies | None = None
         self.last_logs: LastLinesReader | None = None
-        """Ends of the logs of failed tasks."""
+        """Reads the last log lines of failed tasks."""
         self._active_changes = ActiveChanges()
         self.config_missing = own_container.config_missing()
-        """Whether the image lacks the user's configuration, and they have not agreed to changes without it yet."""
+        """Whether the container lacks the user's configuration and they have not yet agreed to changes without it."""
         self.typed_blind = False
-        """Whether the keys at hand were typed before any row was shown."""
+        """Whether the keys being handled were typed before any row was shown."""
 
     def compose(self) -> ComposeResult:
         yield self.chrome.context_bar
@@ -155,26 +155,29 @@ class MainScreen(Screen[None]):
 
     @property
     def dnet(self) -> DnetApp:
-        """The app, with its session and composer."""
+        """The app, with its session and session factory."""
         return cast("DnetApp", self.app)
 
     @property
     def cluster(self) -> Cluster:
-        """The swarm as it is known."""
+        """The current session's cluster."""
         return self.session.cluster
 
     @property
     def readonly(self) -> bool | str:
-        """Tells whether every change is refused, or why, as a sentence."""
+        """Whether all changes are refused, or the reason as a message."""
         return self.session.readonly
 
     @property
     def tables(self) -> Mapping[str, TableSpec[Any]]:
-        """All lists by view, as far as completion needs them."""
+        """All table specs by view, for completion."""
         return TABLES
 
     def table_of(self, location: Location) -> TableSpec[Any]:
-        """The list of a place, one object as long as the session lasts; raises ``LookupError`` where it is none."""
+        """Returns a location's table spec, the same object for the whole session.
+
+        Raises ``LookupError`` if the location is not a list.
+        """
         view, composer, plain = location.view, self.dnet.composer, is_plain(self.cluster.snapshot)
         if (view == "stacks" and plain) or not (view in ("contexts", "events") or composer.columns.get(view)):
             return table_of(location, plain=plain)
@@ -187,7 +190,7 @@ class MainScreen(Screen[None]):
         return self._tables[view]
 
     def use(self, session: Session, start: Location) -> None:
-        """Another connection: the way back ends here."""
+        """Switches to another session and resets the navigation history."""
         self.dialog.leave()
         self.prompt_pane.leave()
         self.prompts.discard_deferred()
@@ -206,16 +209,16 @@ class MainScreen(Screen[None]):
         if self.last_logs is not None:
             self.last_logs.stop()
             self.last_logs = None
-        self._change_flow = None  # changes under way go on and are reported; new ones are made on the new session
+        self._change_flow = None  # running changes continue and are reported; new ones use the new session
         self.prompts = PromptScheduler(self)
         self.chrome.clear()
         self.show_location()
 
-    # Places
+    # Navigation
 
     @property
     def location(self) -> Location:
-        """Place that is shown, with its cursor and sort order of now."""
+        """The current location, with its current cursor and sort order."""
         page = self.page
         return (
             page.current_location
@@ -224,7 +227,7 @@ class MainScreen(Screen[None]):
         )
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        """Shows a place. A view without anything said about it is shown as it was left."""
+        """Shows a location. A bare view is restored to the state it was left in."""
         self.filter_input.end()
         current = self.location
         if replace:
@@ -239,7 +242,7 @@ class MainScreen(Screen[None]):
         self.show_location()
 
     def back(self) -> None:
-        """Out of the detail, then of a filter, then of faults only, then of a page or one level up."""
+        """Goes back one step: leaves the detail pane, clears the filter, faults-only mode or marks, or goes up."""
         if self.cancel_shell():
             return
         if self.on_detail:
@@ -269,7 +272,7 @@ class MainScreen(Screen[None]):
             self.hint("this is the top; " + self.keymap.key("quit") + " quits")
 
     def history(self, step: int) -> None:
-        """Walks the places seen."""
+        """Moves back or forward in the history."""
         self.filter_input.end()
         self.nav.amend(self.location)
         if self.nav.walk(step) is None:
@@ -278,7 +281,7 @@ class MainScreen(Screen[None]):
         self.show_location()
 
     def _open_tab(self, view: str) -> None:
-        """A click on a tab."""
+        """Handles a click on a tab."""
         if view == "more":
             names = [name for name, _ in tabs.MORE]
             current = self.nav.location.view
@@ -289,18 +292,18 @@ class MainScreen(Screen[None]):
 
     @property
     def on_detail(self) -> bool:
-        """Whether the detail beside a list has the keys."""
+        """Whether the detail pane has the focus."""
         return self.page.pane == "detail"
 
     @property
     def page(self) -> Page:
-        """Page that is shown."""
+        """The current page."""
         if self._state_page is not None and self._state_page.display:
             return self._state_page
         return self.pages[page_id(self.nav.location)]
 
     def _page_of(self, location: Location) -> Page:
-        """The page of a place, new where it was never shown."""
+        """Returns the page for a location, creating it on first use."""
         name = page_id(location)
         page = self.pages.get(name)
         if page is None:
@@ -309,7 +312,7 @@ class MainScreen(Screen[None]):
         return page
 
     def show_location(self) -> None:
-        """Shows where ``past`` stands."""
+        """Shows the current location of the history."""
         location = self.nav.location
         page = self._page_of(location)
         self.dnet.gather_frames()
@@ -324,14 +327,14 @@ class MainScreen(Screen[None]):
                 self.host.mount(page)
 
     def page_mounted(self, page: Page) -> None:
-        """A new page can be shown now."""
+        """Opens a newly mounted page if it is still the current one."""
         if self.pages.get(page_id(self.nav.location)) is page:
             self._opened(page, self.nav.location)
 
     def _opened(self, page: Page, location: Location) -> None:
         if self.nav.location.view != location.view or not page.ready:
             return
-        # Changes that came while the page was being made need no frame of their own.
+        # Changes that arrived while the page was mounting need no frame of their own.
         self.ctx = self.dnet.now()
         self._show_state()
         if self.page is page:
@@ -345,7 +348,7 @@ class MainScreen(Screen[None]):
         self.watch_soon()
 
     def _show_state(self) -> None:
-        """A state without anything to show takes the place of the page, and gives it back."""
+        """Replaces the page with a whole-screen error state, or restores it once that has ended."""
         content = states.whole_screen(self.ctx, self.session, self.size.width)
         page = self._state_page
         if content is None:
@@ -365,7 +368,7 @@ class MainScreen(Screen[None]):
     # Frames
 
     def frame(self, frame: Frame) -> None:
-        """A new state of the cluster."""
+        """Applies a new cluster state."""
         self.ctx = frame.ctx
         changes = frame.changes
         if changes is None or changes.links:
@@ -381,7 +384,7 @@ class MainScreen(Screen[None]):
             self._read_last_logs()
 
     def tick(self, now: float) -> bool:
-        """Time has passed; answers whether anything was drawn again."""
+        """Advances the clock. Returns whether anything was redrawn."""
         self.ctx = replace(self.ctx, now=now)
         moved = self.chrome.tick(self.ctx)
         self.dialog.redraw()
@@ -391,7 +394,7 @@ class MainScreen(Screen[None]):
         return page.tick(now) or moved if page.ready else moved
 
     def watch_soon(self) -> None:
-        """Tells the cluster what is on screen, once that rests."""
+        """Tells the cluster what is visible, once the screen is idle."""
         if self._watch_timer is not None:
             self._watch_timer.stop()
         self._watch_timer = self.set_timer(WATCH_DELAY, self._watch_now)
@@ -400,13 +403,13 @@ class MainScreen(Screen[None]):
         self._watch_timer = None
         interest = self.page.interest
         if self._alarms is not None and Kind.CONTAINER in self.cluster.snapshot.listed:
-            # Alarms tell of new containers whatever is shown.
+            # Alarms report new containers on every page.
             interest = replace(interest, kinds=interest.kinds | {Kind.CONTAINER})
         self.cluster.watch(self._change_flow.with_goals(interest) if self._change_flow is not None else interest)
         self._read_last_logs()
 
     def _read_last_logs(self) -> None:
-        """Reads the end of the log of what failed and is described: of what was passed by, it is not read."""
+        """Reads the last log lines of the selected failed task. Rows that the cursor only passes over are skipped."""
         key = self.page.current_location.cursor or next(iter(self.page.targets), None)
         if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or self.page.pane == "log":
             return
@@ -426,28 +429,27 @@ class MainScreen(Screen[None]):
             self.page.frame(Frame(self.ctx, Changes(keys=frozenset({task.key}))))
 
     def cursor_moved(self) -> None:
-        """The page's cursor came to another object."""
+        """Called when the page's cursor moves to another object."""
         self.nav.amend(self.page.current_location)
         self.chrome.footer()
         self.watch_soon()
 
     def focus_moved(self) -> None:
-        """Another pane has the keys."""
+        """Called when another pane gets the focus."""
         self.chrome.footer()
 
     # Size
 
     def on_mount(self) -> None:
-        """The first size, and the start view."""
+        """Lays out the screen and shows the initial view."""
         self._reshape()
         self.call_later(self.dnet.screen_mounted)
 
     def on_resize(self) -> None:
-        """Another size of the terminal."""
         self._reshape()
 
     def cycle_detail(self) -> None:
-        """Detail normal, bigger, off."""
+        """Cycles the detail pane through normal, bigger and off."""
         at = DETAIL_SIZES.index(self.detail_size)
         self.detail_size = DETAIL_SIZES[(at + 1) % len(DETAIL_SIZES)]
         self._reshape()
@@ -480,7 +482,7 @@ class MainScreen(Screen[None]):
     # Keys
 
     async def on_event(self, event: events.Event) -> None:
-        """A key waits for the page that the key before it opened, and its effect is painted at once."""
+        """Holds a key until the page opened by the previous key is mounted, then paints its effect immediately."""
         typed = isinstance(event, (events.Key, events.Paste))
         if typed and self.page.is_attached:
             await self.page._mounted_event.wait()
@@ -489,7 +491,7 @@ class MainScreen(Screen[None]):
             paint_now(self)
 
     def on_key(self, event: events.Key) -> None:
-        """Every key that no dialog has taken comes here first."""
+        """Routes a key to the open prompt, dialog, input or page, or else to the keymap."""
         event.stop()
         event.prevent_default()
         self.cluster.on_key()
@@ -532,12 +534,12 @@ class MainScreen(Screen[None]):
 
     @property
     def _overlay_has_keys(self) -> bool:
-        """Tells whether something over the page has the keys."""
+        """Whether the command line, a prompt or a dialog has the focus."""
         return self.command.is_open or self.prompt_pane.is_open or self.dialog.has_keys
 
     @property
     def has_keys_elsewhere(self) -> bool:
-        """Tells whether something is being typed or answered, so that a box that opened now would take its keys."""
+        """Whether the user is typing or answering something, so that a new dialog would steal those keys."""
         prompt = self.prompt_pane.prompt
         prompted = prompt is not None and prompt.takes_keys
         return (
@@ -549,7 +551,7 @@ class MainScreen(Screen[None]):
         )
 
     def on_paste(self, event: events.Paste) -> None:
-        """Pasted text goes to the line being typed; a docker command anywhere else opens the command line."""
+        """Routes pasted text to the active input. Elsewhere, a Docker command opens the command line."""
         event.stop()
         self.toast.dismiss_on_input(event)
         accepted = self.input_guard.accepts(event)
@@ -583,7 +585,7 @@ class MainScreen(Screen[None]):
             self.hint("pasted text runs no keys, only lines that begin with : or docker")
 
     def press(self, key: str) -> None:
-        """Runs the action of a key, as if it was pressed."""
+        """Runs the action bound to a key, as if the key had been pressed."""
         KEY_ORIGIN.set(KeyOrigin(self.input_guard.count, self.nav.location))
         page = self.page
         targets = page.targets
@@ -595,7 +597,7 @@ class MainScreen(Screen[None]):
             self.hint(self.keymap.unbound_hint(key, view=self.location.view, kind=kind))
 
     def on_bar_clicked(self, message: Bar.Clicked) -> None:
-        """A tab, a count or a key in the footer was clicked."""
+        """Handles a click on a tab, a header count or a footer key."""
         message.stop()
         name, _, rest = message.act.partition(":")
         if name == "key":
@@ -606,21 +608,21 @@ class MainScreen(Screen[None]):
         elif name == "tab" or name in VIEWS:
             self._open_tab(rest or name)
 
-    # Words
+    # Messages
 
     def show_message(self, text: str, *, bad: bool = False) -> None:
-        """An outcome at the end of the tabs' row, or, ``bad``, a toast that stays until a key."""
+        """Shows a result in the tab bar or, if ``bad``, as a toast that stays until a key is pressed."""
         if bad:
             self.toast.show_message(text)
         else:
             self.chrome.show_status(text)
 
     def hint(self, text: str) -> None:
-        """Why nothing happened, or what is under way: where outcomes stand, but it is none."""
+        """Shows progress, or why nothing happened, in the tab bar without a check mark."""
         self.chrome.show_status(text, done=False)
 
     def copy(self, text: str, what: str) -> None:
-        """To the clipboard; says how far it came."""
+        """Copies text to the clipboard and reports the result."""
         self.app.copy_to_clipboard(text)
         if self.app.is_headless:  # there is no terminal
             self.show_message(f"copied {what}".strip())
@@ -637,16 +639,16 @@ class MainScreen(Screen[None]):
         self.command.open(text)
 
     def edit_filter(self) -> None:
-        """The cursor goes into the title rule."""
+        """Opens the filter input in the title rule."""
         if self.page.filterable:
             self.filter_input.start(self.location.filter)
         else:
             self.hint("nothing to filter here")
 
-    # Acts
+    # Actions
 
     def run_shell(self, key: Key, request: ExecRequest) -> None:
-        """Lends the terminal to a command in a container."""
+        """Hands the terminal to a command in a container."""
         from tui.screens.shell import run_shell
 
         if self.opening_shell:
@@ -657,12 +659,15 @@ class MainScreen(Screen[None]):
 
     @property
     def opening_shell(self) -> bool:
-        """Tells whether a shell is being opened, or has the terminal; not to what opens it, which may have to ask."""
+        """Whether a shell is being opened or has the terminal.
+
+        False inside the opening task, which may need to prompt.
+        """
         task = self._shell_task
         return task is not None and not task.done() and task is not asyncio.current_task()
 
     def cancel_shell(self) -> bool:
-        """Does not wait any more for the connection that a shell needs; ``False`` where none is waited for."""
+        """Stops waiting for the connection that a shell needs. Returns ``False`` if none is pending."""
         if self._shell_task is None or self._shell_task.done():
             return False
         self._shell_task.cancel()
@@ -671,13 +676,13 @@ class MainScreen(Screen[None]):
         return True
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
-        """Asks in a box."""
+        """Opens the replica picker."""
         from tui.screens.picker import ReplicaPicker
 
         self.dialog.open(ReplicaPicker(self, key, choice, request))
 
     def call(self, name: str, *arguments: str) -> None:
-        """Runs an act by its name: one of the screen, else of the box or page on it."""
+        """Runs an action by name: the screen's own, or else that of the dialog or page."""
         own = self._own_acts().get(name)
         if own is not None:
             own(arguments)
@@ -725,7 +730,7 @@ class MainScreen(Screen[None]):
 
     @property
     def alarms(self) -> AlarmWatcher:
-        """The alarms of this session."""
+        """The session's alarm watcher, created on first use."""
         if self._alarms is None:
             from tui.screens.alarms import AlarmWatcher
 
@@ -733,7 +738,7 @@ class MainScreen(Screen[None]):
         return self._alarms
 
     def watch_alarms(self) -> None:
-        """Begins to follow them."""
+        """Starts watching alarms."""
         _ = self.alarms
 
     @property
@@ -747,7 +752,7 @@ class MainScreen(Screen[None]):
 
     @property
     def copies(self) -> Copies:
-        """The copies of files of this session."""
+        """The session's file copies."""
         if self._copies is None:
             from tui.screens.copies import Copies
 
@@ -756,11 +761,11 @@ class MainScreen(Screen[None]):
 
     @property
     def copying(self) -> Sequence[str]:
-        """What is being copied now."""
+        """Labels of the running copies."""
         return [copy.label for copy in self._copies.running] if self._copies is not None else ()
 
     async def cancel_copies(self) -> None:
-        """Ends copies, and waits until nothing half done is left of them."""
+        """Cancels the running copies and waits for their cleanup."""
         if self._copies is not None:
             await self._copies.close()
 
@@ -798,7 +803,7 @@ class MainScreen(Screen[None]):
     # Running actions
 
     def context(self, arguments: Sequence[str] = ()) -> ActionContext:
-        """Makes the context that an action is run on now."""
+        """Returns the context for running an action now."""
         return ActionContext(
             ui=self,
             snapshot=self.cluster.snapshot,
@@ -810,7 +815,7 @@ class MainScreen(Screen[None]):
         )
 
     def run_action_spec(self, action: ActionSpec, context: ActionContext | None = None) -> None:
-        """Runs an action where it applies; else says why not. Its errors are said, never raised."""
+        """Runs an action if it applies, or else explains why not. Errors are shown, never raised."""
         context = context or self.context()
         allowed = True if action.id == "back" else availability(action, context)
         blind = self.typed_blind or self.dnet.behind
@@ -843,7 +848,7 @@ class MainScreen(Screen[None]):
             self._drop_shell_input()
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """Tells whether a change has to wait for the question on the missing configuration; a yes calls ``again``."""
+        """Returns whether a change must wait for the missing-configuration prompt. Confirming it calls ``retry``."""
         if not self.config_missing or self.session.demo or self.readonly:
             return False
         from tui.screens.no_config import confirm
@@ -852,7 +857,7 @@ class MainScreen(Screen[None]):
         return True
 
     def _drop_shell_input(self) -> None:
-        """Drops what is typed for a shell that is not being opened."""
+        """Discards keys typed for a shell that is not opening after all."""
         if not self.opening_shell and not self.dialog.has_keys:
             self.input_guard.interrupt()
 
@@ -863,7 +868,7 @@ class MainScreen(Screen[None]):
             self.report_error(action.title, error)
 
     def start_task(self, work: Coroutine[Any, Any, None], what: str = "it") -> asyncio.Task[None]:
-        """Work that goes on by itself; what goes wrong in it is said."""
+        """Runs ``work`` in the background and reports its errors."""
         task = asyncio.create_task(work, name=what)
         _running.add(task)
         task.add_done_callback(self._done)
@@ -875,7 +880,7 @@ class MainScreen(Screen[None]):
             self.report_error(task.get_name(), error)
 
     def report_error(self, what: str, error: BaseException) -> None:
-        """Says that something went wrong, and keeps the whole story in the log."""
+        """Shows an error, and logs the traceback if it is unexpected."""
         if isinstance(error, BackendError):
             self.show_message(f"{what}: {error}" + (f" {error.hint}" if error.hint else ""), bad=True)
             return
@@ -886,7 +891,7 @@ class MainScreen(Screen[None]):
 
     @property
     def change_flow(self) -> ChangeFlow:
-        """Makes changes; read when the first is asked for."""
+        """The session's change flow, imported on first use."""
         if self._change_flow is None:
             from tui.screens.change.flow import ChangeFlow
 
@@ -894,16 +899,16 @@ class MainScreen(Screen[None]):
         return self._change_flow
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Plans docker commands, asks once, does them, reports."""
+        """Plans Docker commands, confirms them once, runs them and reports the result."""
         self.change_flow.lines(lines, targets, typed, dry)
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        """Asks for the rest of a change."""
+        """Prompts for the remaining input of a change."""
         from tui.screens.change.dialogs import open_prompt
 
         open_prompt(self, what, keys, label)
 
     def leave(self) -> None:
-        """Ends the program; where a change is under way or a form half filled, asks first."""
+        """Quits, asking first if a change is in progress or a form is partly filled in."""
         if not confirm_quit(self, self._active_changes):
             self.app.exit()

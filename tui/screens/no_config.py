@@ -1,4 +1,4 @@
-"""The question before the first change in an image that was started without the user's configuration."""
+"""Confirmation before the first change in a container that was started without the user's configuration."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.screens.yes_no import YesNo
 
 
 async def confirm(screen: ScreenUi, proceed: Callable[[], object]) -> None:
-    """Asks whether to make changes without guards. After a yes it proceeds, and is not asked again."""
+    """Asks whether to make changes without guards. After a yes, calls ``proceed`` and does not ask again."""
     messages = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
     if await YesNo.ask(screen, "Make changes without your guards?", messages, "continues without them"):
         screen.config_missing = False

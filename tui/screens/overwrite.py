@@ -1,4 +1,4 @@
-"""The question before a copy or an edit overwrites files."""
+"""Confirmation before a copy or an edit overwrites files."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tui.text.span import BLANK, Line
 
 
 def confirm_on(screen: ScreenUi, name: str) -> Confirm:
-    """Asks where a file is written in place, and in production before any overwrite."""
+    """Returns a callback that confirms in-place writes and, in production, every overwrite."""
     production = screen.session.mark == "production"
 
     async def confirm(overwrite: Overwrite) -> None:
@@ -29,7 +29,7 @@ def confirm_on(screen: ScreenUi, name: str) -> Confirm:
 
 
 class OverwriteDialog(Dialog):
-    """Cancel has the focus; in production the container's name is typed first."""
+    """Cancel has the focus. In production, the container's name must be typed first."""
 
     docked = False
     tone = "warn"

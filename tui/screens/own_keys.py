@@ -1,4 +1,4 @@
-"""A page that takes keys before all others: declared in ``tui.actions`` with a mode, done here by their ids."""
+"""Base of pages with their own keys, which are declared with a mode in ``tui.actions`` and run here by ID."""
 
 from __future__ import annotations
 
@@ -14,26 +14,26 @@ from tui.text.span import Line
 
 
 class OwnKeysPage(Page):
-    """Page with modes: a subclass names those it is in, what each action does, and what typing does."""
+    """Page with key modes. A subclass defines its active modes, its actions and how typing is handled."""
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        """Functions of the page, by the ids of their actions."""
+        """The page's handlers by action ID."""
         return {}
 
     def wants(self, action: ActionSpec) -> bool:
-        """Tells whether an action of its modes applies now; else its key is what it is everywhere."""
+        """Returns whether a mode action applies now. If not, its key keeps its global meaning."""
         return True
 
     def type_key(self, key: str, character: str | None) -> bool:
-        """A key that is no action of its modes; ``False`` leaves it to those that hold everywhere."""
+        """Handles a key that is not a mode action. Returning ``False`` passes it on to the global keymap."""
         return False
 
     def after_key(self) -> None:
-        """A key was taken: draws what may differ."""
+        """Called after a key was handled, to redraw."""
 
     def consume_key(self, event: events.Key) -> bool:
-        """The keys of its modes, then typing."""
+        """Tries the keys of the active modes, then typing."""
         screen = self.ui
         keymap = screen.keymap
         if keymap.is_global(event.key):
@@ -42,7 +42,7 @@ class OwnKeysPage(Page):
         if action is not None and self.wants(action):
             screen.run_action_spec(action)
         elif self.typing and event.key == "escape" and not keymap.is_bound_to("escape", "back"):
-            screen.back()  # the way back may be on a character now, and nobody is to be kept in here
+            screen.back()  # "back" may be bound to a printable key, so escape must still lead out
         else:
             leaves = self.typing and not is_typed(event.key) and keymap.is_bound_to(event.key, "back")
             if leaves or not self.type_key(event.key, event.character):
@@ -51,7 +51,7 @@ class OwnKeysPage(Page):
         return True
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Its own actions, by key, from the palette or by a click."""
+        """Runs one of the page's own actions, triggered by a key, the palette or a click."""
         own = self.acts.get(name)
         if own is None:
             return super().act(name, arguments)
@@ -66,7 +66,7 @@ class OwnKeysPage(Page):
         without: frozenset[str] = frozenset(),
         leave: str = "back",
     ) -> Line:
-        """The last row: the keys of its modes; see :func:`tui.actions.keys.footer.own_footer`."""
+        """Returns the footer with the keys of the active modes; see :func:`tui.actions.keys.footer.own_footer`."""
         screen = self.ui
         unwanted = {action.id for action in screen.keymap.own.of(self.modes) if not self.wants(action)}
         return mode_footer(

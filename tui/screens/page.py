@@ -1,8 +1,8 @@
-"""Base of pages: a page is a widget that shows one place, whatever it looks like inside.
+"""Base class of pages. A page is a widget that shows one location.
 
-``tui.screens.main`` mounts a page when it is first needed, shows one at a time and talks to it only by what is
-here. Lists are one page for all tables (``tui.screens.pages.list``); texts, logs, YAML are others. A new page is a
-subclass and a line in ``tui.screens.registry``.
+``tui.screens.main`` mounts a page on first use, shows one at a time, and uses only the interface defined here. All
+tables share one page (``tui.screens.pages.list``); text, logs and YAML have their own. To add a page, subclass ``Page``
+and register it in ``tui.screens.registry``.
 """
 
 from __future__ import annotations
@@ -31,19 +31,19 @@ if TYPE_CHECKING:
 
 
 class Page(Widget):
-    """Base of all pages. Every method is called in the loop's thread; none may wait for the network."""
+    """Base of all pages. Every method runs on the event loop and must not block on the network."""
 
     DEFAULT_CSS = """
     Page { width: 1fr; height: 1fr; }
     """
 
-    BLANK = True  # spares Textual's styles and filters for each of its rows, at every painting
+    BLANK = True  # skips Textual's per-row styles and filters on every paint
 
     shape: Layout = Layout()
     """Layout of the screen; see :meth:`adapt`."""
 
     ready = False
-    """Whether it is mounted and may be told something."""
+    """Whether the page is mounted and can be called."""
 
     def __init__(self, page_id: str) -> None:
         super().__init__(id=f"page-{page_id}")
@@ -53,50 +53,53 @@ class Page(Widget):
 
     @property
     def layout(self) -> TextualLayout:
-        """The planned layout where there is one: styles take layouts by name only."""
+        """The planned layout, if any. Overridden because styles accept layouts by name only."""
         return self._planned or super().layout
 
     def lay_out(self, plan: LayoutPlan) -> None:
-        """Places the widgets of the page by a function of its size; see ``tui.screens.panes``."""
+        """Positions the page's widgets with a function of its size; see ``tui.screens.panes``."""
         self._planned = PlannedLayout(plan)
 
     def relayout(self) -> None:
-        """The plan gives other places for the same size: asks for them. Textual forgets the arrangement it keeps of
-        a widget when one of its children wants a layout, not when the widget itself does."""
+        """Requests a new layout at the same size.
+
+        Textual drops a widget's cached arrangement when one of its children requests a layout, but not when the widget
+        itself does.
+        """
         for child in self.children[:1]:
             child.refresh(layout=True)
 
     @cached_property
     def ui(self) -> ScreenUi:
-        """The screen it stands on: the ``Ui`` of actions, and the session."""
+        """The screen that shows this page, which provides the ``Ui`` of actions and the session."""
         return cast(ScreenUi, self.screen)
 
     def on_mount(self) -> None:
-        """Tells the screen that it can be opened now; handlers of subclasses run beside this one."""
+        """Tells the screen that the page can be opened. Textual also runs the handlers of subclasses."""
         self.ready = True
         self.ui.page_mounted(self)
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows a place; called each time it becomes visible, also with the place it had before."""
+        """Shows a location. Called every time the page becomes visible, even for the same location."""
         self.location = location
 
     def frame(self, frame: Frame) -> None:
-        """A new state; only while it is visible."""
+        """Applies a new cluster state. Called only while the page is visible."""
 
     def tick(self, now: float) -> bool:
-        """Time has passed; answers whether anything was drawn again."""
+        """Advances the clock. Returns whether anything was redrawn."""
         return False
 
     def close(self) -> None:
-        """Ends streams when it is no longer visible. It may be opened again."""
+        """Stops streams when the page is hidden. It may be opened again."""
 
     def adapt(self, shape: Layout) -> None:
-        """The screen has another size, or ``v`` was pressed."""
+        """Applies a new layout after a resize or ``v``."""
         self.shape = shape
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def pane(self) -> str:
@@ -105,90 +108,92 @@ class Page(Widget):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Modes that it is in, of ``tui.actions.keys.modes``: their keys come before all others, those of the most exact
-        first."""
+        """The active modes of ``tui.actions.keys.modes``, most specific first.
+
+        Their keys take precedence over all others.
+        """
         return ()
 
     @property
     def current_location(self) -> Location:
-        """The place as it is now, with cursor, order and filter: what coming back shows."""
+        """The location with its current cursor, sort order and filter, to restore on return."""
         return self.location
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Objects that actions act on: the marked ones, else the one under the cursor."""
+        """Targets of actions: the marked objects, or else the one under the cursor."""
         return ()
 
     @property
     def marked(self) -> bool:
-        """True where rows are marked."""
+        """Whether any rows are marked."""
         return False
 
     @property
     def candidates(self) -> Sequence[Key]:
-        """The marked objects, else all that are shown."""
+        """The marked objects, or else all that are shown."""
         return ()
 
     @property
     def unsent_warning(self) -> str:
-        """Sentence about what is being typed and was not sent, with what becomes of it; empty where nothing is."""
+        """Message about unsent input and what happens to it on quit; empty if there is none."""
         return ""
 
     @property
     def no_target_reason(self) -> str:
-        """Why there are no targets, as a sentence part."""
+        """Why there are no targets, as a clause."""
         return "no row is under the cursor"
 
     @property
     def skipped_note(self) -> str:
-        """Sentence about marked objects that are not among the targets; empty where there are none."""
+        """Message about marked objects that are not targets; empty if there are none."""
         return ""
 
     def unmark(self, keys: Collection[Key]) -> None:
-        """Marked rows that a change is being made to."""
+        """Unmarks the rows that a change is being applied to."""
 
     @property
     def interest(self) -> Interest:
-        """Interest in the cluster now."""
+        """The data that the cluster must keep fresh for this page."""
         return Interest()
 
     @property
     def filterable(self) -> bool:
-        """Tells whether ``/`` does something here."""
+        """Whether ``/`` works on this page."""
         return False
 
     @property
     def searches(self) -> bool:
-        """Tells whether ``/`` goes to what it finds instead of hiding the rest."""
+        """Whether ``/`` jumps to matches instead of hiding other rows."""
         return False
 
     @property
     def typing(self) -> bool:
-        """Tells whether characters are typed into the page: then no key is an action of elsewhere."""
+        """Whether characters are typed into the page, which disables global keys."""
         return False
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        """Narrows to ``text`` at once; ``edit`` is what is being typed (the cursor is drawn), ``None`` when done."""
+        """Applies a filter. ``edit`` is the input state, for drawing the cursor, or ``None`` when typing is done."""
 
     def focus_pane(self) -> None:
-        """Takes the focus, at its main pane."""
+        """Focuses the main pane."""
 
     def footer(self, width: int) -> Line | None:
-        """Its own last row; ``None`` shows the keys of the focused pane."""
+        """Returns a custom footer, or ``None`` for the key hints of the focused pane."""
         return None
 
     def consume_key(self, event: events.Key) -> bool:
-        """Takes a key before it is an action's: pages on which one types."""
+        """Lets pages with text input handle a key before the keymap. Returns whether it was consumed."""
         return False
 
     def paste(self, text: str) -> bool:
-        """Takes pasted text: pages on which one types."""
+        """Lets pages with text input handle a paste. Returns whether it was consumed."""
         return False
 
     def expects_question(self, question: Question) -> bool:
-        """Tells whether the page has just caused a question of SSH: it opens at once then."""
+        """Returns whether this page just triggered an SSH question, which then opens at once."""
         return False
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
-        """Runs an act that actions call by name; ``False`` where it means nothing here."""
+        """Runs a named page action. Returns ``False`` if it does not apply."""
         return False

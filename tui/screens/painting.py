@@ -1,4 +1,4 @@
-"""Short cuts and repairs of Textual's painting. They use its private parts, which is why its version is pinned."""
+"""Shortcuts and workarounds for Textual's painting. They use its private API, which is why its version is pinned."""
 
 from __future__ import annotations
 
@@ -12,17 +12,22 @@ from textual.widget import Widget
 
 
 class SteadyCompositor(Compositor):
-    """Keeps its map until the next layout. Textual's own drops it when a hidden widget changes and makes it anew at the
-    next question for a size; what has moved or gone by then is never painted. A container that scrolls its
-    widgets would still drop the map: ours scroll lines."""
+    """Compositor that keeps its map until the next layout.
+
+    Textual drops the map when a hidden widget changes and rebuilds it at the next size query, so whatever has moved or
+    disappeared by then is never repainted. A container that scrolls its widgets would still drop the map; ours scroll
+    lines.
+    """
 
     def update_widgets(self, widgets: set[Widget]) -> None:
         super().update_widgets(widgets & self.visible_widgets.keys())
 
 
 def paint_now(screen: Screen[None]) -> None:
-    """Paints the widgets that changed, without the three message queues and the timer that Textual takes for it.
-    Where more keys wait, or a widget wants another place, it is left to Textual."""
+    """Paints changed widgets immediately, bypassing Textual's three message queues and timer.
+
+    Leaves it to Textual if more keys are queued or a widget needs a new layout.
+    """
     visible = screen._compositor.visible_widgets
     if screen.app._batch_count or screen.message_queue_size or any(widget._layout_required for widget in visible):
         return
@@ -39,9 +44,9 @@ def paint_now(screen: Screen[None]) -> None:
 
 
 def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
-    """Writes the changed rows of a widget straight to the terminal, unless another one lies over it."""
+    """Writes a widget's changed rows straight to the terminal, unless another widget overlaps it."""
     app = screen.app
-    visible = screen._compositor.visible_widgets  # from the front to the back
+    visible = screen._compositor.visible_widgets  # front to back
     if widget not in visible or app._driver is None or app.is_headless:
         return False
     region, clip = visible[widget]
@@ -54,12 +59,12 @@ def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
     app._begin_update()
     app._driver.write("".join(moves) + "\x1b[1;1H")
     app._end_update()
-    time.sleep(0.0001)  # the writer thread gets the interpreter now, not behind the messages that the key caused
+    time.sleep(0.0001)  # yield the GIL to the writer thread now, ahead of the messages that the key caused
     return True
 
 
 def paint_row(screen: Screen[Any], y: int) -> None:
-    """Paints a row at once, and the widgets that wait for it: Textual takes them as painted after any frame."""
+    """Paints a row immediately, along with all dirty widgets, since Textual marks them clean after any frame."""
     compositor = screen._compositor
     compositor.update_widgets(screen._dirty_widgets & compositor.visible_widgets.keys())
     compositor._dirty_regions.add(Region(0, y, screen.size.width, 1))
@@ -72,7 +77,7 @@ def paint_all(screen: Screen[None]) -> None:
 
 
 def is_busy(screen: Screen[Any]) -> bool:
-    """Tells whether something is still to be mounted, told, laid out or searched."""
+    """Returns whether a mount, message, layout or worker is still pending."""
     widgets = screen.walk_children(Widget, with_self=True)
     return bool(screen.app.message_queue_size or screen._callbacks or screen.app.workers) or any(
         not widget.is_mounted or widget.message_queue_size or widget._layout_required for widget in widgets
@@ -80,6 +85,6 @@ def is_busy(screen: Screen[Any]) -> bool:
 
 
 def is_painted(screen: Screen[Any]) -> bool:
-    """Tells whether the last frame is the last for now."""
+    """Returns whether the screen has settled, with no further frame pending."""
     due = screen._dirty_widgets or any(widget._repaint_required for widget in screen._compositor.visible_widgets)
     return not due and not is_busy(screen)

@@ -1,4 +1,4 @@
-"""The command palette: our actions and the objects of the swarm by name. Textual's palette, our words."""
+"""Provider for Textual's command palette: actions, and the swarm's objects by name."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ from tui.text.clean import clean
 if TYPE_CHECKING:
     from tui.app import DnetApp
 
-#: Objects that one search shows at most: Textual takes 0.3 ms to score and lay out each.
+#: Maximum objects per search: Textual takes 0.3 ms to score and lay out each.
 _MAX_RESULTS = 30
 
 
 class PaletteProvider(Provider):
-    """Actions that apply where one is, and everything that has a name."""
+    """Offers the actions that apply in the current view, and all named objects."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self._context = self._main.context()
-        """Context of actions: the row under the cursor when the palette was opened."""
+        """Action context from when the palette was opened, including the selected row."""
 
     @property
     def _main(self) -> ScreenUi:
@@ -76,7 +76,8 @@ class PaletteProvider(Provider):
             if (score := matcher.match(text)) > 0:
                 yield Hit(score, Content(_label(action)), partial(self._run, action), help=clean(action.help))
         for rank, (name, key) in enumerate(closest(query, names(self._main.cluster.snapshot, NAMED))):
-            # Textual's matcher tries every placement of scattered letters: seconds, for a name with a row of zeros.
+            # Textual's matcher tries every placement of scattered letters, which takes seconds for a name with many
+            # zeros.
             score = 0.9 * matcher.match(name) if query.lower() in name.lower() else 1 / (rank + 1)
             shown = Content(f"{clean(name)}  {key.kind.value}")
             yield Hit(score, shown, partial(self._open, key, name), help="Goes to it.")
@@ -92,8 +93,7 @@ class PaletteProvider(Provider):
 
 
 def closest(query: str, named: Iterable[tuple[str, Key]]) -> list[tuple[str, Key]]:
-    """Returns the best names with the letters of ``query`` in their order: with all of them in one piece first, and
-    then the shortest."""
+    """Returns the best names that contain ``query`` as a subsequence: substring matches first, then the shortest."""
     query = query.lower()
     fits = re.compile("".join(f"[^{letter}]*+{letter}" for letter in map(re.escape, query))).match
     matches = [one for one in named if fits(one[0].lower())]

@@ -1,4 +1,4 @@
-"""Places widgets by a pure function of the size: no style decides where a pane is, so nothing jumps."""
+"""Positions widgets with a pure function of the size. No style affects a pane's position, so nothing jumps."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from textual.widget import Widget
 from tui.frame.layout import Area
 from tui.widgets.rule import TitleRule
 
-#: Gives regions by widget id for a size; a widget without one is not shown.
+#: Maps a size to regions by widget ID. A widget without a region is hidden.
 LayoutPlan = Callable[[int, int], Mapping[str, Region]]
 
 
 class PlannedLayout(Layout):
-    """A Textual layout that asks a :data:`Plan`."""
+    """A Textual layout driven by a :data:`LayoutPlan`."""
 
     name = "planned"
 
@@ -27,7 +27,7 @@ class PlannedLayout(Layout):
         """Places each child that the plan names and that has an area."""
         regions = self._plan(size.width, size.height)
         return [
-            # Title rules lie over what they head: a list without column titles begins below its rule.
+            # Title rules are drawn on top, so that they cover the first row of a list without column titles.
             WidgetPlacement(region, NULL_OFFSET, NULL_SPACING, child, order=int(isinstance(child, TitleRule)))
             for child in children
             if (region := regions.get(child.id or "")) is not None and region.area

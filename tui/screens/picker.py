@@ -1,4 +1,4 @@
-"""In which replica of a service a shell is to open."""
+"""Dialog for choosing the replica in which to open a shell."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from tui.text.ago import plural
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
 
-#: Replicas that cannot be entered of which the reason is said.
+#: Maximum number of unreachable replicas listed with a reason.
 _MAX_SKIPPED = 3
 
 
 class ReplicaPicker(Dialog):
-    """Slot, state, node, address and how the node is reached; the best is under the cursor."""
+    """Lists each replica's slot, state, node, address and connection, with the best one preselected."""
 
     docked = False
     confirm_act, confirm_label = "open", "opens"
@@ -30,9 +30,9 @@ class ReplicaPicker(Dialog):
         super().__init__()
         self._screen, self._key, self._choice, self._request = screen, key, tuple(choice), request
         self._row = 0
-        """The replica under the cursor; -1 where that is gone, until another is chosen."""
+        """Index of the selected replica; -1 if it no longer exists, until another is selected."""
         self._missing_message = ""
-        """Sentence about a replica that is gone."""
+        """Shown while no replica is selected."""
         self._seen: Snapshot | None = None
         self._why = ""
         """Why there is no replica to choose."""
@@ -62,7 +62,7 @@ class ReplicaPicker(Dialog):
         return [BLANK, *rows, *more, BLANK, *equivalent_command_rows(self._choice[self._row], ctx, cells)]
 
     def _update_choices(self, ctx: RenderContext) -> None:
-        """Looks anew where it runs; the cursor stays on its replica."""
+        """Refreshes the replicas, keeping the cursor on the same one."""
         if ctx.snapshot is self._seen:
             return
         self._seen = ctx.snapshot

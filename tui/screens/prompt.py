@@ -1,5 +1,7 @@
-"""The smallest changes: a few rows above the keys, where one value is typed or one line answered. Not boxed: it is a
-line like ``:``; list and cursor row stay where they are."""
+"""Inline prompts: a few rows above the footer for entering one value or answering one question.
+
+Like the ``:`` line, and unlike a dialog, a prompt leaves the list and its cursor in place.
+"""
 
 from __future__ import annotations
 
@@ -17,43 +19,43 @@ from tui.widgets.bar import Bar
 
 
 class Prompt:
-    """Question of a prompt: its rows and its keys."""
+    """Content and key handling of an inline prompt."""
 
     takes_keys = True
-    """Whether all keys are its own; else ``esc`` alone is, and the others go to the page."""
+    """Whether it receives all keys. Otherwise it gets only ``esc``, and the rest go to the page."""
 
     def title(self) -> str:
         """Verb and name: ``Scale web``."""
         raise NotImplementedError
 
     def right(self) -> str:
-        """At the right end of its rule: the docker command that it equals."""
+        """Returns the text at the right end of the rule, usually the equivalent Docker command."""
         return ""
 
     def rows(self, cells: int) -> Sequence[Line]:
-        """Value, and what follows of it."""
+        """Returns the body rows: the value and its effect."""
         raise NotImplementedError
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        """For the last row."""
+        """Returns (key, label) hints for the footer."""
         return ()
 
     def escape_label(self) -> str:
-        """Says what ``esc`` does, for the last row."""
+        """Returns the footer label for ``esc``."""
         return "cancel"
 
     def press(self, key: str, character: str | None) -> None:
-        """Any key but ``esc``."""
+        """Handles any key except ``esc``."""
 
     def paste(self, text: str) -> None:
-        """Pasted text."""
+        """Handles pasted text."""
 
     def on_dismiss(self) -> None:
-        """``esc``, or something else is asked instead."""
+        """Called on ``esc``, or when another prompt replaces this one."""
 
 
 class PromptPane(RowsAbove):
-    """Shows one question at a time."""
+    """Shows one prompt at a time."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
@@ -61,31 +63,30 @@ class PromptPane(RowsAbove):
 
     @property
     def is_open(self) -> bool:
-        """Tells whether something is asked."""
         return self.prompt is not None
 
     def open(self, prompt: Prompt) -> None:
-        """Asks."""
+        """Shows a prompt, dismissing the current one."""
         if self.prompt is not None and self.prompt.takes_keys:
             self.prompt.on_dismiss()
         self.prompt = prompt
         self.redraw()
 
     def close(self) -> None:
-        """Gives the rows and the keys back."""
+        """Hides the prompt and releases the keys."""
         if self.prompt is not None:
             self.prompt = None
             self.hide()
 
     def leave(self) -> None:
-        """Closes it unanswered."""
+        """Dismisses the prompt without an answer."""
         prompt = self.prompt
         self.close()
         if prompt is not None:
             prompt.on_dismiss()
 
     def key(self, event: events.Key) -> bool:
-        """Takes a key while open."""
+        """Handles a key. Returns whether it was consumed."""
         prompt = self.prompt
         if prompt is None:
             return False
@@ -99,7 +100,7 @@ class PromptPane(RowsAbove):
         return True
 
     def paste(self, text: str) -> bool:
-        """Takes pasted text while open."""
+        """Handles pasted text. Returns whether it was consumed."""
         if self.prompt is None or not self.prompt.takes_keys:
             return False
         self.prompt.paste(text)
@@ -107,7 +108,7 @@ class PromptPane(RowsAbove):
         return True
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Its rule, then what is asked."""
+        """Returns the title rule, followed by the prompt's rows."""
         prompt = self.prompt
         if prompt is None:
             return ()
@@ -124,7 +125,7 @@ class PromptPane(RowsAbove):
         return line(cut_line(title, cells), (thick * fill, "accent"), tail)
 
     def show_keys(self, bar: Bar) -> None:
-        """Its keys in the last row."""
+        """Shows the prompt's key hints in the footer."""
         if self.prompt is not None:
             row = line(" ", key_line(*self.prompt.keys()))
             leave = key_line(("esc", f"{self.prompt.escape_label()} "))

@@ -1,4 +1,4 @@
-"""Questions to the user: one that came by itself waits for a key, one that the user caused opens at once."""
+"""Decides when prompts open: those the user triggered open at once, unsolicited ones wait for a key."""
 
 from __future__ import annotations
 
@@ -20,68 +20,67 @@ from tui.tables.spec import RenderContext
 if TYPE_CHECKING:
     from backends.ssh.questions import Question
 
-#: Seconds for which a question counts as asked for after a key that connects to its node.
+#: Seconds after a key that connects to a node during which its login prompts count as triggered by the user.
 REQUEST_WINDOW = 60.0
 
 
 class DeferredPrompt(Struct, frozen=True, eq=False):
-    """A question that came when its keys were wanted elsewhere."""
+    """A prompt that arrived while the keyboard was in use elsewhere."""
 
     question: Prompt | Dialog
     drop: Callable[[], None]
-    """Called where it is never opened."""
+    """Called if the prompt is discarded without being opened."""
 
     @property
     def title(self) -> str:
-        """Its question."""
         return self.question.title()
 
 
 class PromptScheduler:
-    """Belongs to one main screen."""
+    """Opens or defers the prompts of the main screen."""
 
     def __init__(self, screen: ScreenUi) -> None:
         self.screen = screen
         self.deferred: list[DeferredPrompt] = []
         self._requested_nodes: dict[str, float] = {}
-        """Node ids that the user has asked for, with when that ends to count."""
+        """Nodes that the user asked to connect to: node ID to expiry time."""
         self._last_answered: tuple[object, float] | None = None
-        """The question answered last: asked once more at once, it is the same conversation."""
+        """Key and expiry time of the last answered question. If it is repeated promptly, it opens at once."""
         self._seen: set[Question] = set()
 
     @property
     def queue(self) -> QuestionQueue | None:
-        """Desk where questions wait."""
+        """The session's queue of login questions."""
         return self.screen.session.question_queue
 
     @property
     def waiting(self) -> tuple[Question, ...]:
-        """Open questions in the order they came."""
+        """Pending login questions, oldest first."""
         return self.queue.waiting if self.queue is not None else ()
 
     @property
     def ctx(self) -> RenderContext:
-        """State of the cluster now."""
+        """The screen's current render context."""
         return self.screen.ctx
 
     @property
     def active(self) -> bool:
-        """Tells whether the box has the keys."""
+        """Whether the dialog has the focus."""
         return self.screen.dialog.active
 
     def expect_login(self, node_id: str) -> None:
-        """The user wants this node: a question that comes of it opens at once."""
+        """Records that the user is connecting to a node, so that its login prompts open at once."""
         self._requested_nodes[node_id] = asyncio.get_running_loop().time() + REQUEST_WINDOW
         question = self._question_for(node_id)
         if question is not None:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
-        """The node has been connected to, or not."""
+        """Records that the connection attempt to a node has ended."""
         self._requested_nodes.pop(node_id, None)
 
     def open_next(self) -> None:
-        """Opens the first question that waits, or gives its box the keys."""
+        """Opens the first pending prompt, or focuses the open dialog."""
         dialog = self.screen.dialog
         if dialog.content is not None and not dialog.active:
             dialog.activate(True)
@@ -95,8 +94,10 @@ class PromptScheduler:
             self.screen.hint("no question waits")
 
     def offer(self, question: Prompt | Dialog, drop: Callable[[], None] = lambda: None) -> None:
-        """Opens a question that comes of a key of some time ago; where something else was begun since, it waits.
-        ``drop`` is called where it is never opened."""
+        """Opens a prompt that results from an earlier key press, or defers it if the user has moved on.
+
+        ``drop`` is called if it is never opened.
+        """
         screen = self.screen
         if self.is_free:
             self._open(question, unsolicited=True)
@@ -107,7 +108,7 @@ class PromptScheduler:
         screen.hint(f"{question.title().rstrip('?')}: waits for your answer, {key} opens it")
 
     def reopen(self, text: str, refused: str) -> None:
-        """Puts a ``:`` line that was refused back, with the reason; only says it where something else was begun."""
+        """Reopens a rejected ``:`` line with the reason. If the user has moved on, only shows the reason."""
         if text and self.is_free:
             self.screen.command.open(text, refused=refused)
             self.screen.input_guard.interrupt()
@@ -115,8 +116,10 @@ class PromptScheduler:
             self.screen.show_message(refused, bad=True)
 
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Prompt | Dialog]) -> bool:
-        """Offers a question, made with what hears its answer, and waits for that. Another session that takes the
-        screen is a no."""
+        """Offers the prompt that ``question`` builds from an answer callback, and waits for the answer.
+
+        Switching sessions counts as no.
+        """
         answer: asyncio.Future[tuple[bool, KeyOrigin | None]] = asyncio.get_running_loop().create_future()
 
         def on_answer(yes: bool) -> None:
@@ -129,7 +132,7 @@ class PromptScheduler:
         return yes
 
     def discard_deferred(self) -> None:
-        """Another session is shown: what was to be changed in this one is not asked about there."""
+        """Drops the deferred prompts, so that they do not carry over to another session."""
         late, self.deferred = self.deferred, []
         for prompt in late:
             prompt.drop()
@@ -141,7 +144,7 @@ class PromptScheduler:
 
     @property
     def is_free(self) -> bool:
-        """Tells whether nothing else was begun since the key that caused this."""
+        """Whether the user has started nothing else since the key press that led here."""
         screen, origin = self.screen, KEY_ORIGIN.get()
         if screen.has_keys_elsewhere or screen.opening_shell:
             return False
@@ -153,7 +156,7 @@ class PromptScheduler:
         return not screen.page.typing or screen.input_guard.count == origin.number
 
     def on_questions_changed(self) -> None:
-        """Questions came or went."""
+        """Opens a new login question if the user is waiting for it."""
         new = [question for question in self.waiting if question not in self._seen]
         self._seen = set(self.waiting)
         self.screen.dialog.redraw()
@@ -164,7 +167,7 @@ class PromptScheduler:
                     return
 
     def on_nodes_changed(self) -> None:
-        """A new state of the nodes: only it tells which node a question is of."""
+        """Opens the login prompt of a requested node. Only the node state links a question to its node."""
         if self.screen.dialog.content is None and self._requested_nodes and not self.screen.has_keys_elsewhere:
             now = asyncio.get_running_loop().time()
             self._requested_nodes = {node: end for node, end in self._requested_nodes.items() if end > now}
@@ -175,7 +178,7 @@ class PromptScheduler:
                     return
 
     def answer(self, question: Question, text: str | None) -> None:
-        """Gives an answer; ``None`` for no."""
+        """Answers a login question; ``None`` declines it."""
         self._last_answered = (
             (question.key, asyncio.get_running_loop().time() + REQUEST_WINDOW) if text is not None else None
         )
@@ -186,7 +189,7 @@ class PromptScheduler:
             self._requested_nodes.clear()
 
     def postpone(self) -> None:
-        """The question goes on waiting; nothing is waited for on its account."""
+        """Closes the dialog but leaves its question pending, and stops waiting for the login."""
         self._requested_nodes.clear()
         self.screen.dialog.close()
         self.screen.cancel_shell()
@@ -200,9 +203,9 @@ class PromptScheduler:
         if self._last_answered is not None and self._last_answered[0] == question.key and self._last_answered[1] > now:
             return True
         if self.ctx.snapshot.engine is None:
-            return True  # nothing else can be looked at before the first engine answers
+            return True  # there is nothing else to show until the first engine responds
         if self.screen.typed_ahead.active:
-            return True  # a shell may wait for it, and the key that opens questions is text for that
+            return True  # a shell may be waiting for it, and would receive the key that opens prompts as text
         if self.screen.page.expects_question(question):
             return True
         return any(self._question_for(node) == question for node, end in self._requested_nodes.items() if end > now)
@@ -213,7 +216,7 @@ class PromptScheduler:
         self._open(dialog_for(self, question), unsolicited=unsolicited)
 
     def _open(self, question: Prompt | Dialog, *, unsolicited: bool = False) -> None:
-        """Gives a question the keys; one that comes ``unasked`` hears none that are on their way to something else."""
+        """Opens and focuses a prompt. An ``unsolicited`` one ignores keys that were typed for something else."""
         if isinstance(question, Prompt):
             self.screen.prompt_pane.open(question)
         else:

@@ -1,4 +1,4 @@
-"""The main screen as the type of what boxes, prompts, pages and changes stand on. Imports nothing of it when run."""
+"""The main screen's type, for dialogs, prompts, pages and changes. Imports nothing at runtime."""
 
 from typing import TYPE_CHECKING, Any, TypeAlias
 

@@ -1,4 +1,4 @@
-"""The boxes of questions that only a person can answer, and of host keys."""
+"""Dialogs for SSH login questions and host keys."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class QuestionDialog(Dialog):
-    """A question of SSH; ``asking`` has the desk where the answer goes."""
+    """Base of dialogs for an SSH question. The answer goes to ``prompts``."""
 
     def __init__(self, prompts: PromptScheduler, question: Question) -> None:
         super().__init__()
@@ -39,7 +39,7 @@ class QuestionDialog(Dialog):
 
 
 class SecretDialog(QuestionDialog):
-    """Question for a line to type: a passphrase, a password, a code."""
+    """Prompts for a passphrase, password or code."""
 
     fields = 1
     confirm_act, confirm_label = "answer", "answers"
@@ -63,7 +63,7 @@ class SecretDialog(QuestionDialog):
         return (("enter", "answers"), ("esc", "later"), *show, ("tab", "moves"))
 
     def press(self, key: str, character: str | None) -> bool:
-        """Typing; what is typed is kept nowhere else."""
+        """Edits the input, which is stored nowhere else."""
         if key == "ctrl+v" and not self.question.echo:
             self._revealed = not self._revealed
             return True
@@ -80,7 +80,7 @@ class SecretDialog(QuestionDialog):
         return True
 
     def paste(self, text: str) -> None:
-        """A pasted password; a line break at its end is none of it."""
+        """Inserts a pasted password, without its trailing newline."""
         self._edit = self._edit.insert(text)
 
     def on_button(self, act: str) -> None:
@@ -98,18 +98,18 @@ class SecretDialog(QuestionDialog):
 
 
 class UnknownHostKeyDialog(QuestionDialog):
-    """An unknown host key: shown in full, Cancel first."""
+    """Shows an unknown host key in full, with Cancel as the default."""
 
     docked = False
     tone = "warn"
     confirm_act, confirm_label = "trust", "trusts it"
 
     def note(self) -> str:
-        """Nothing happens before it is answered."""
+        """Notes that no connection is made before the answer."""
         return super().note() or "not connected"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """The key, how to be sure, what a yes writes and where."""
+        """Returns the key, how to verify it, and what trusting it writes where."""
         return ssh_prompts.unknown_key_rows(self.question, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
@@ -125,14 +125,14 @@ class UnknownHostKeyDialog(QuestionDialog):
         return False
 
     def on_button(self, act: str) -> None:
-        """Trusts it where that button was pressed; anything else refuses."""
+        """Trusts the key only for the trust button; anything else rejects it."""
         from backends.ssh.questions import YES
 
         self._prompts.answer(self.question, YES if act == "trust" else None)
 
 
 class HostKeysDialog(Dialog):
-    """The host keys of a node: a changed one with all that helps to tell, without a way past it; else the known."""
+    """Shows a node's known host keys, or the details of a changed key, with no option to bypass it."""
 
     docked = False
 
@@ -151,7 +151,7 @@ class HostKeysDialog(Dialog):
         return f"Host key of {name} has changed" if self._changed is not None else f"Host key of {name}"
 
     def note(self) -> str:
-        """A changed key connects nowhere."""
+        """Notes that a changed key blocks the connection."""
         return "not connected" if self._changed is not None else ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
@@ -161,7 +161,7 @@ class HostKeysDialog(Dialog):
         return ssh_prompts.known_key_rows(self._node, reach, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
-        """No button goes past a changed key."""
+        """Deliberately offers no button to accept a changed key."""
         close = Button("Close", "cancel")
         return (close, Button("Copy the lines", "copy")) if self._changed is not None else (close,)
 
@@ -193,5 +193,5 @@ class HostKeysDialog(Dialog):
 
 
 def dialog_for(prompts: PromptScheduler, question: Question) -> QuestionDialog:
-    """The box that a question gets."""
+    """Returns the dialog for a question."""
     return UnknownHostKeyDialog(prompts, question) if question.kind == "host key" else SecretDialog(prompts, question)

@@ -1,4 +1,4 @@
-"""Pages by the views that they show. They are imported when first opened: most starts need one of them."""
+"""Maps views to pages. Pages are imported on first use, since most runs need only a few."""
 
 from __future__ import annotations
 
@@ -46,12 +46,12 @@ PAGES: dict[str, str] = {
 
 
 def page_id(location: Location) -> str:
-    """The page that shows a place; one page serves all lists."""
+    """Returns the ID of the page that shows a location; all lists share one page."""
     return location.view if location.view in PAGES else "list"
 
 
 def make_page(location: Location, table_of: Callable[[Location], TableSpec[Any]]) -> Page:
-    """A new page for a place; an unknown view raises ``LookupError``."""
+    """Creates the page for a location. Raises ``LookupError`` for an unknown view."""
     if location.view not in PAGES:
         from tui.screens.pages.list import ListPage
 

@@ -1,4 +1,4 @@
-"""Rows above the last one that take the keys: the ``:`` line's completions, and prompts."""
+"""Base of the panes directly above the footer: command completions and prompts."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.widgets.paint import painter_of
 
 
 class RowsAbove(Widget):
-    """Covers the left pane from below; toasts stay above it. Keys come through the screen, not by the focus."""
+    """Covers the bottom of the left pane, below any toast. Keys are routed by the screen, not by Textual's focus."""
 
     DEFAULT_CSS = """
     RowsAbove { layer: over; display: none; position: absolute; }
@@ -27,11 +27,11 @@ class RowsAbove(Widget):
 
     @property
     def is_open(self) -> bool:
-        """Tells whether it has the keys."""
+        """Whether it is shown and receives the keys."""
         raise NotImplementedError
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Its rows at a width, each with the style below it."""
+        """Returns the rows for a width, each with its background style."""
         raise NotImplementedError
 
     @property
@@ -41,18 +41,18 @@ class RowsAbove(Widget):
 
     @cached_property
     def _screen(self) -> ScreenUi:
-        """Known until the end: timers still draw while the program takes its widgets apart."""
+        """Cached, because timers still draw while the widgets are being unmounted at exit."""
         return cast(ScreenUi, self.screen)
 
     def redraw(self) -> None:
-        """Draws it anew, with its keys in the last row."""
+        """Redraws the pane and its key hints in the footer."""
         if self.is_open:
             self.display = True
             self.fit()
             self._screen.chrome.footer()
 
     def hide(self) -> None:
-        """Gives the rows and the keys back."""
+        """Hides the pane and restores the footer."""
         self.display = False
         self._screen.toast.fit()
         self._screen.chrome.footer()

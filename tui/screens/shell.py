@@ -1,4 +1,4 @@
-"""A shell in a container or on a machine: it is found first, then lent the real terminal; the app is back as it was."""
+"""Opens a shell in a container or on a node, hands it the real terminal, and restores the app afterwards."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ from tui.text.clean import clean
 if TYPE_CHECKING:
     from tui.app import DnetApp
 
-#: Seconds that an exit code is waited for: the engine may be gone.
+#: Seconds to wait for the exit code, since the engine may be unreachable.
 EXIT_CODE_TIMEOUT = 3.0
-#: Back on the terminal's own screen, with the cursor seen and nothing set, whatever the command had set.
+#: Returns to the primary screen, shows the cursor and resets whatever the command has set.
 _RESET = "\x1b[?1047l\x1b7\x1b[r\x1b8\x1b[0m\x1b[?25h"
-#: Exit codes of a shell that somebody else ended: 128 and SIGHUP, SIGKILL or SIGTERM.
+#: Exit codes of a shell killed by a signal: 128 plus SIGHUP, SIGKILL or SIGTERM.
 _KILLED = frozenset({129, 137, 143})
 _MEANING = {126: "it cannot be executed", 127: "it was not found", 130: "interrupted", 137: "killed", 143: "ended"}
 
 
 def banner(app: DnetApp, title: str, command: str) -> str:
-    """Makes the line above the shell: where it runs, and how to come back. The chip of production stays lit."""
+    """Returns the line printed above the shell: the production or staging badge, where it runs, and how to return."""
     session = app.session
     chip = {"production": "\x1b[1;97;41m PRODUCTION \x1b[0m ", "staging": "\x1b[30;43m STAGING \x1b[0m "}.get(
         session.mark, ""
@@ -43,13 +43,16 @@ def banner(app: DnetApp, title: str, command: str) -> str:
 
 
 def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, node: bool = False) -> tuple[str, bool]:
-    """The sentence afterwards, and whether it is bad news. ``node``: it ran on a machine, in no container."""
+    """Returns the message shown after the shell, and whether it is an error.
+
+    ``node`` means that it ran on a node rather than in a container.
+    """
     title = f"on {title}" if node else f"in {title}"
     if ending.problem:
         return f"the connection to {command} {title} was lost: {ending.problem}", True
     if ending.detached:
-        # Engines do not end a command whose terminal goes away: it was sent ctrl-c and ctrl-d, which not all programs
-        # end at. sshd hangs up on it.
+        # The engine does not stop a command whose terminal goes away. It was sent ctrl-c and ctrl-d, which not every
+        # program exits on. sshd sends a hangup.
         return f"left {command} {title}" + ("" if node else "; its command may still be running"), False
     if code is None:
         return f"{command} {title} ended", False
@@ -58,10 +61,9 @@ def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, 
 
 
 async def run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
-    """Starts the command, lends the terminal until it ends or is left, and says how it went.
+    """Starts the command, hands over the terminal until it exits or is detached, and reports the result.
 
-    Raises ``BackendError`` where it could not be started (no shell in it, not running any more); the screen has
-    not been given away then.
+    Raises ``BackendError``, before any handover, if it cannot start (no shell in the image, or no longer running).
     """
     screen = app.main
     try:
@@ -104,17 +106,19 @@ async def _run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
         await session.close()
         raise
     text, bad = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
-    # Ending one takes a moment: whoever is back may open the next meanwhile.
+    # Closing takes a moment, so do it in the background; the user may already open the next shell.
     screen.start_task(_close_and_report(app, session, text, bad=bad), "shell")
 
 
 class _Cancelled(Exception):
-    """The user does not want a helper container."""
+    """The user declined the helper container."""
 
 
 async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
-    """Returns the image whose programs a shell in a network has, empty for those of the node, and words for whose they
-    are. Asks before a helper container runs; raises ``_Cancelled``."""
+    """Returns the tools image for a debug shell (empty for the node's programs) and a description for the banner.
+
+    Asks before starting a helper container, and raises ``_Cancelled`` if the user declines.
+    """
     from backends.inside.probes import PrivilegeMethod
     from backends.inside.tools import has_image
     from tui.screens.helper_consent import prepare_node_access
@@ -136,20 +140,20 @@ async def _close_and_report(app: DnetApp, session: ExecSession, text: str, *, ba
 
 
 def _lost_notice(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
-    """Makes the text on the shell's own screen, where somebody may be typing."""
+    """Returns the notice for a lost shell, shown on its own screen because the user may still be typing."""
     text, _ = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
     hint = "the shell is gone; ctrl+] or enter returns"
     return f"{_RESET}\r\n\x1b[7m {clean(text)} \x1b[0m\r\n\x1b[2m{hint}\x1b[0m\r\n"
 
 
 def _exit_notice(code: int | None) -> str:
-    """Makes the text below the output of a command that has ended."""
+    """Returns the notice shown below the output of a finished command."""
     ended = "ended" if code is None else f"ended, exit {code}"
     return f"{_RESET}\r\n\x1b[2m{ended}; any key returns\x1b[0m\r\n"
 
 
 def _where(snapshot: Snapshot, key: Key) -> tuple[str, str]:
-    """(what stands in the banner, the node): as short as people say it, ``db.1 on worker1``."""
+    """Returns a short title for the banner, such as ``db.1 on worker1``, and the node ID."""
     node_id, name = "", name_of(snapshot, key)
     if key.kind is Kind.NODE:
         return name, key.id
@@ -178,8 +182,11 @@ async def _run_in_terminal(
     *,
     show_output: bool = False,
 ) -> tuple[HandoverEnd, int | None]:
-    """Lends the terminal until the command ends or is left. A shell that ended by itself (connection lost, container
-    killed) stays until that was seen, since somebody may be typing; output to be read (``reads``) until a key."""
+    """Hands over the terminal until the command exits or the user detaches.
+
+    If the shell ends unexpectedly (lost connection, killed container), waits for acknowledgement, since the user may
+    still be typing. With ``show_output``, waits for a key so that the output can be read.
+    """
     app.pause()
     failure: Exception | None = None
     ending, code = HandoverEnd(), None
@@ -196,14 +203,14 @@ async def _run_in_terminal(
                     await hold(_exit_notice(code), any_key=True)
                 discard_input()
             except Exception as error:
-                # Textual takes the terminal back only where nothing is raised in here.
+                # Textual restores the terminal only if this block does not raise.
                 failure = error
             if ending.detached:
-                # The prompt it was left at stays on the terminal's own screen; what comes there next begins a line.
+                # The abandoned prompt stays on the primary screen; make later output start on a new line.
                 os.write(1, b"\r\n")
     except SuspendNotSupported:
         ending = HandoverEnd(problem="this terminal cannot run a shell")
-    # Not where it was cancelled: that is the end of the app, and there is nothing to draw on.
+    # Skipped on cancellation: the app is exiting and there is nothing to draw on.
     app.resume()
     if ending.typing or show_output:
         app.main.input_guard.interrupt()
@@ -213,8 +220,10 @@ async def _run_in_terminal(
 
 
 async def conclude(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
-    """Finds out how a command ended, and its exit code. Output that merely ends may be a lost connection: the code
-    tells."""
+    """Determines how a command ended, and its exit code.
+
+    End of output may also mean a lost connection; only the exit code tells them apart.
+    """
     if ending.detached or ending.problem:
         return ending, None
     try:
@@ -223,4 +232,4 @@ async def conclude(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverE
     except (Disconnected, TimedOut, Unreachable, TimeoutError):
         return replace(ending, problem="no exit code came, and it may still be running there"), None
     except BackendError:
-        return ending, None  # the container is gone, and the command with it
+        return ending, None  # the container no longer exists, so neither does the command

@@ -1,4 +1,4 @@
-"""An error or a warning that must be read: over the lower right corner until a key is pressed."""
+"""Toast for an error or warning, shown in the lower right corner until a key is pressed."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from tui.text.fit import wrap
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
 
-#: Cells of its text at most, and rows.
+#: Maximum text width in cells, and maximum rows.
 WIDTH, ROWS = 62, 8
 
 
 class Toast(Widget):
-    """Not boxed, since it takes no keys: a bar in its tone beside the text."""
+    """Has a coloured bar instead of a border, since it takes no keys."""
 
     DEFAULT_CSS = """
     Toast { layer: toast; display: none; position: absolute; }
@@ -33,15 +33,15 @@ class Toast(Widget):
         self._tone = "err"
         self._since = -math.inf
         self.dismissed_text = ""
-        """The text that the last key has taken away."""
+        """The text that the last key press dismissed."""
 
     @property
     def text(self) -> str:
-        """Text that is shown, or empty."""
+        """The text shown, or an empty string."""
         return self._text
 
     def show_message(self, text: str, tone: str = "err") -> None:
-        """Shows a text; the one before is gone. What is said before there is a screen is shown with it."""
+        """Replaces the text. Text set before the screen exists is shown once it does."""
         self._text, self._tone = text, tone
         self.display = True
         if self.is_attached:
@@ -49,7 +49,7 @@ class Toast(Widget):
             self.fit()
 
     def add(self, text: str, tone: str = "err") -> None:
-        """Shows a text with the one that nobody has read yet: errors first, then the newer one."""
+        """Adds text to any unread text: errors first, then the newest."""
         if not self._text:
             self.show_message(text, tone)
         elif self._tone == "err" != tone:
@@ -62,23 +62,22 @@ class Toast(Widget):
         return cast(ScreenUi, self.screen).input_guard.clock
 
     def on_mount(self) -> None:
-        """The size of the screen is known from here on."""
+        """Lays out the toast, now that the screen size is known."""
         self.fit()
 
     def hide(self) -> None:
-        """Takes it away."""
         self._text = ""
         self.display = False
 
     def dismiss_on_input(self, event: events.Event) -> None:
-        """A key was pressed, or something pasted: whoever did it has seen the text, unless it has only just come."""
+        """Dismisses the toast on a key or paste, unless it has only just appeared."""
         self.dismissed_text = ""
         if self._text and self._clock.event_time(event) - self._since >= IDLE_TIME:
             self.dismissed_text = self._text
             self.hide()
 
     def fit(self) -> None:
-        """Lays it out for the size of the screen, above the last row and the line being typed or answered."""
+        """Lays out the toast above the footer and any open command line or prompt."""
         if not self._text or not self.is_attached:
             return
         screen = cast(ScreenUi, self.screen)
@@ -94,7 +93,7 @@ class Toast(Widget):
         self.refresh(layout=True)
 
     def on_click(self) -> None:
-        """A click is as good as a key."""
+        """Dismisses the toast."""
         self.hide()
 
     def render_line(self, y: int) -> Strip:

@@ -1,4 +1,4 @@
-"""Asks for the other end of a trace: typed, or chosen among those that the source is likely to call."""
+"""Prompts for the other endpoint of a trace, suggesting those that the source is likely to call."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ from tui.screens.protocol import ScreenUi
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, line
 
-#: Ends that are offered at once.
+#: Maximum number of suggestions shown at once.
 _MAX_SUGGESTIONS = 6
 
 
 @dataclass(frozen=True, slots=True)
 class TraceSuggestion:
-    """An end as it would be typed, and why it is likely."""
+    """An endpoint as it would be typed, and why it is suggested."""
 
     text: str
     why: str
 
 
 def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
-    """Returns what an object is likely to call: what its settings name, then what shares a network with it."""
+    """Returns likely targets: services named in the object's settings, then those that share a network with it."""
     index = relations(snapshot)
     service = _service_of(snapshot, key)
     if service is None:
@@ -55,7 +55,7 @@ def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
 
 
 def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
-    """Returns where one may try a published port from: as the outside comes in, then from services."""
+    """Returns sources for testing a published port: nodes, which simulate external traffic, then services."""
     nodes = sorted(one.name for one in snapshot.nodes.values() if one.state == "ready")
     services = sorted(one.name for one in snapshot.services.values())
     return [
@@ -77,11 +77,10 @@ def _service_of(snapshot: Snapshot, key: Key) -> Service | None:
 
 
 class TracePrompt(Prompt):
-    """``T``: the row is where packets leave, and the other end is typed or chosen. Of a published port, packets arrive
-    there."""
+    """``T``: traces from the selected row to a typed or chosen target. For a published port, asks for the source."""
 
     def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
-        """``port`` is the published one as it is written, without ``key``."""
+        """Pass either ``key``, or ``port`` as a published port such as ``:8080``."""
         self._screen, self._key, self._port = screen, key, port
         self._location = screen.location
         self._edit, self._at = LineEdit(), 0
@@ -107,7 +106,7 @@ class TracePrompt(Prompt):
 
     @property
     def _chosen(self) -> str:
-        """What enter traces: what was chosen by the arrows, else what is typed, else the first offer."""
+        """The endpoint that enter uses: the arrow-key selection, else the typed text, else the first suggestion."""
         suggestions = self._suggestions()
         if self._edit.text and (self._at == 0 or not suggestions):
             return self._edit.text
@@ -134,7 +133,7 @@ class TracePrompt(Prompt):
         return out
 
     def _resolve(self) -> Location | str:
-        """Returns where enter leads, or what is wrong."""
+        """Returns the location that enter opens, or an error message."""
         if self._key is None:
             source = find(self._snapshot, self._chosen, KINDS)
             return source if isinstance(source, str) else Location("trace", (source,), argument=self._port)
@@ -169,7 +168,7 @@ class TracePrompt(Prompt):
 
 
 def published_port(screen: ScreenUi) -> str:
-    """Returns the port under the cursor of the list of published ports as it is written: ``:8080``, ``:53/udp``."""
+    """Returns the selected row of the ports list as a trace target, such as ``:8080`` or ``:53/udp``."""
     page = screen.page
     row = page.table.targets[:1] if isinstance(page, ListPage) else ()
     _, port, protocol, *_ = f"{''.join(key.id for key in row)}///".split("/")

@@ -1,4 +1,4 @@
-"""Questions above the last row that are answered by yes or no."""
+"""Inline yes/no prompts."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from tui.text.span import Line, line
 
 
 class YesNo(Prompt):
-    """Takes the keys of every dialog: ``y`` is yes, ``n`` and ``esc`` are no, ``enter`` presses the focused button."""
+    """Uses the dialog keys: ``y`` is yes, ``n`` and ``esc`` are no, ``enter`` presses the focused button."""
 
     labels = ("Cancel", "Yes")
 
     def __init__(
         self, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str, answer: Callable[[bool], None]
     ) -> None:
-        """``does`` says what ``y`` does, in the words of the last row: ``sends it``."""
+        """``confirm_label`` is the footer hint for ``y``, such as ``send``."""
         self._screen, self._title, self._messages = screen, title, messages
         self._confirm_label, self._on_answer = confirm_label, answer
         self._on_yes = False
 
     @classmethod
     async def ask(cls, screen: ScreenUi, title: str, messages: Sequence[str], confirm_label: str) -> bool:
-        """Asks, and waits for the answer."""
+        """Shows the prompt and waits for the answer."""
         return await screen.prompts.confirmed(lambda answer: cls(screen, title, messages, confirm_label, answer))
 
     def title(self) -> str:
@@ -40,7 +40,7 @@ class YesNo(Prompt):
         on, off = "onaccent on_accent bold", "strong on_field"
         no, yes = self.labels
         buttons = line((f"  {no}  ", off if self._on_yes else on), "  ", (f"  {yes}  ", on if self._on_yes else off))
-        # On a low terminal the buttons stay.
+        # Keep the buttons visible on a short terminal.
         return [*self.body(cells)[: max(1, self._screen.size.height - 6)], buttons]
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -58,7 +58,7 @@ class YesNo(Prompt):
             answer_key(self._screen, key, self._confirm_label, self.answer)
 
     def answer(self, yes: bool) -> None:
-        """Closes the question and gives the answer."""
+        """Closes the prompt and reports the answer."""
         if self._screen.prompt_pane.prompt is self:
             self._screen.prompt_pane.close()
             self._on_answer(yes)

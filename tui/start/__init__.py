@@ -1,1 +1,1 @@
-"""From the command line to the running app: skeleton, first picture, takeover."""
+"""Start-up, from the command line to the running app: skeleton, first paint, takeover."""

@@ -1,7 +1,7 @@
-"""The first picture: a list or the Overview, drawn without Textual. Pure.
+"""The first paint: a list or the Overview, rendered without Textual. Pure.
 
-It has the cells that the app will draw of the same snapshot, less the hints of keys and the events;
-``tests/tui/test_first_picture.py`` compares both.
+It has the same cells that the app renders from the same snapshot, except for key hints and events;
+``tests/tui/test_first_picture.py`` compares the two.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def render_first_paint(
     size: tuple[int, int],
     palette: Palette,
 ) -> str:
-    """The whole screen as a frame, as ``ScreenMemory.note`` takes it."""
+    """Renders the whole screen as a frame for ``ScreenMemory``."""
     width, height = size
     shape = layout(width, height)
     head = header(ctx, banner, Tally().count(ctx.snapshot, ctx.now), width)
@@ -50,7 +50,7 @@ def render_first_paint(
         bars.append(_PaneRow(bar_line(place_items(tab_items(location.view, width), (), width)), "on_surf"))
     top = len(bars)
     areas, panes = _page(spec, location, ctx, shape, width, height - top - 1)
-    # Of two panes with a row in one place the later is seen: the Overview's rule lies over the head of its list.
+    # Where two panes overlap, the later one wins: the Overview's rule covers the header of its list.
     rows = {(y, 0): (row, width) for y, row in enumerate(bars)}
     rows[height - 1, 0] = (_PaneRow(((" loading; you can type already", "muted"),), "on_surf"), width)
     for name, area in sorted(areas.items(), key=lambda pane: pane[0] == "rule"):

@@ -1,4 +1,4 @@
-"""The requests for the first picture, sent before anything heavy is imported."""
+"""The requests for the first paint, sent before anything heavy is imported."""
 
 from __future__ import annotations
 
@@ -12,10 +12,9 @@ from backends.engine.prefetch import Prefetch, prefetch
 from backends.errors import BackendError
 from tui.cli import StartOptions
 
-#: An engine, and its answers on their way.
+#: An engine and its in-flight responses.
 FirstRequests = tuple[EndpointSpec, Prefetch]
-#: Kinds that views are made of beside those that all need, where it is not the one they are named after; a test holds
-#: them together with the lists.
+#: Extra kinds that a view needs, if not just the one it is named after. A test keeps this in sync with the tables.
 _EXTRA_KINDS = {
     "": {"container"},
     "overview": {"container"},
@@ -34,17 +33,20 @@ _EXTRA_KINDS = {
 
 
 def first_kinds(view: str) -> set[str]:
-    """Kinds that the first frame of a view is made of, as ``backends.engine.listings`` names them."""
+    """Returns the kinds that a view's first paint needs, as ``backends.engine.listings`` names them."""
     return {"node", "service", "network"} | (_EXTRA_KINDS.get(view, {view.removesuffix("s")}) & LISTINGS.keys())
 
 
 def send_first_requests(options: StartOptions, kinds: set[str] | None = None) -> FirstRequests | None:
-    """Asks the engine for ``kinds``, by default those of the start view; ``None`` unless it is on a unix socket."""
+    """Prefetches ``kinds``, by default those of the start view.
+
+    Returns ``None`` unless the engine is on a unix socket.
+    """
     if options.demo or options.scene:
         return None
     try:
         spec = resolve(options.host or None, options.context or None, os.environ, Path(folders.home()))
     except BackendError:
-        return None  # the session says why
+        return None  # the session reports the error
     listings = [LISTINGS[kind] for kind in sorted(kinds or first_kinds(options.view))]
     return (spec, prefetch(spec.path, [VERSION, INFO, SWARM, *listings])) if spec.scheme == "unix" else None

@@ -1,4 +1,4 @@
-"""The time before Textual runs: the first picture is drawn as soon as the engine has answered, and keys are kept."""
+"""Start-up before Textual runs: does the first paint as soon as the engine responds, and buffers typed keys."""
 
 from __future__ import annotations
 
@@ -26,20 +26,20 @@ from tui.terminal.keyboard import Keyboard
 from tui.terminal.memory import ScreenMemory
 from tui.terminal.pen import erases_in_colour
 
-#: The app's imports, in steps of some tens of milliseconds: between two, keys and the engine's answers are looked for.
+#: The app's imports, in steps of a few tens of milliseconds. Keys and engine responses are checked between steps.
 IMPORT_STEPS = (
     *("asyncio", "tui.bootstrap", "backends.swarm", "backends.engine.client"),
     *("rich.console", "textual", "textual.widget", "textual.screen", "textual.command", "textual.app"),
     *("tui.actions.registry", "tui.screens.main", "tui.app", "tui.screens.pages.overview"),
 )
-#: Seconds for which answers are waited for before these begin.
+#: Seconds to wait for the responses before the imports start.
 _GRACE = 0.05
-#: Columns and rows below which there is no first picture.
+#: Minimum columns and rows for a first paint.
 _MIN_SIZE = (40, 10)
 
 
 class Opening:
-    """Holds what the app takes over: the settings, the cells on the terminal, their snapshot, the keys typed."""
+    """State that the app takes over: the settings, the painted cells, their snapshot and the typed keys."""
 
     def __init__(self, options: StartOptions, skeleton: Skeleton, requests: FirstRequests | None) -> None:
         self._options, self.skeleton, self.requests = options, skeleton, requests
@@ -51,14 +51,14 @@ class Opening:
         self.memory = ScreenMemory(erases_in_colour(os.environ))
         self.size = (0, 0)
         self.snapshot: Snapshot | None = None
-        """The snapshot in the first picture, where there is one."""
+        """The snapshot of the first paint, if there was one."""
         self.typed_blind = False
-        """Whether a key came before that picture."""
+        """Whether a key was typed before the first paint."""
         self.error: Exception | None = None
-        """An error of ours in drawing it, for the log. The app survives those of a list, and tells of them."""
+        """Exception raised during the first paint, for the log. The app survives errors in a list, and reports them."""
 
     def load(self) -> None:
-        """Imports the app, and draws the first picture before that or in between."""
+        """Imports the app, doing the first paint before or between the import steps."""
         prepare(self.choice, os.environ)
         due = self.requests if page_id(self.start) in ("list", "overview") and self.start.view != "events" else None
         for module in IMPORT_STEPS:

@@ -1,4 +1,4 @@
-"""Options and configuration taken together, for the first picture and the app alike."""
+"""Combines options and configuration, for both the first paint and the app."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tui.look.tokens import ColorMode, detect
 
 
 def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMode:
-    """Theme and depth of colour: options first, then the configuration, then what the terminal says."""
+    """Returns the theme and colour depth: from the options, then the configuration, then the terminal."""
     name = theme or options.theme or config.theme
     color: str = config.color
     if options.no_color:
@@ -23,7 +23,7 @@ def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMo
 
 
 def banner_of(spec: EndpointSpec, config: Settings, options: StartOptions) -> Banner:
-    """Name, mark and guard of an engine."""
+    """Returns an engine's name, mark and read-only guard for the header."""
     marks = config.marks(spec)
     return Banner(
         marks.label or spec.context, spec.url, marks.mark, config.effective_readonly(options.readonly or marks.readonly)

@@ -1,7 +1,7 @@
-"""The first characters: the frame of the start view by plain escape codes, while the heavy half is being imported.
+"""Draws an outline of the start view with plain escape codes, while the heavy modules are imported.
 
-Standard library only, and little of it. The app paints over it; :meth:`Skeleton.restore` gives the terminal back
-as it was found, whatever happens in between.
+Uses only a little of the standard library. The app paints over it; :meth:`Skeleton.restore` returns the terminal to its
+original state, whatever happens in between.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from tui.cli import StartOptions
 
-#: (token, dark hex, light hex, dark 256, light 256): what the skeleton needs of ``tui.look.tokens``, which needs
-#: Rich; a test holds them together.
+#: (token, dark hex, light hex, dark 256, light 256): a copy of the part of ``tui.look.tokens`` needed here, since that
+#: module imports Rich. A test keeps them in sync.
 COLOURS: dict[str, tuple[str, str, int, int]] = {
     "bg": ("0f131a", "fbfbf9", 233, 231),
     "surf": ("151b24", "f1f3f1", 234, 255),
@@ -42,16 +42,16 @@ _ANSI = {
 
 
 class Skeleton:
-    """The frame drawn before the app, and the terminal's state before that."""
+    """The outline drawn before the app starts, and the terminal's original state."""
 
     def __init__(self, options: StartOptions) -> None:
         self._options = options
         self.attributes: list[object] | None = None
-        """Settings of the terminal as it was found."""
+        """Original terminal settings."""
         self._shown = False
 
     def show(self) -> None:
-        """Enters the alternate screen, draws, and keeps what is typed meanwhile from being echoed."""
+        """Enters the alternate screen, draws the outline, and turns off echo."""
         self._disable_echo()
         environ = dict(os.environ)
         text = frame(self._options, *terminal_size(), environ, read_appearance(environ))
@@ -60,22 +60,22 @@ class Skeleton:
         self._install_signal_handlers()
 
     def _install_signal_handlers(self) -> None:
-        """Until the app does: a signal ends the program with the terminal given back."""
+        """Makes signals restore the terminal and exit, until the app installs its own handlers."""
         import signal
 
         def end(number: int, _: object) -> None:
             self.restore()
             raise SystemExit(128 + number)
 
-        signal.signal(signal.SIGTSTP, lambda *_: None)  # nobody could draw the screen again yet
+        signal.signal(signal.SIGTSTP, lambda *_: None)  # nothing could redraw the screen yet
         for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
             if signal.getsignal(number) is not signal.SIG_IGN:
                 signal.signal(number, end)
 
     def restore(self) -> None:
-        """Leaves the alternate screen and sets the terminal as it was found; again is harmless."""
+        """Leaves the alternate screen and restores the terminal settings. Idempotent."""
         if self._shown:
-            # All that Textual may have switched on, too: it may have died half way.
+            # Also reset every mode that Textual may have enabled, in case it crashed.
             write("\x1b[<u\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?1004l\x1b[?2004l\x1b[?2048l")
             write("\x1b[?7h\x1b[0m\x1b[?1049l\x1b[?25h")
             self._shown = False
@@ -89,7 +89,7 @@ class Skeleton:
             self.attributes = None
 
     def mark_left(self) -> None:
-        """The app has left the alternate screen itself."""
+        """Records that the app has left the alternate screen itself."""
         self._shown = False
 
     def _disable_echo(self) -> None:
@@ -99,7 +99,7 @@ class Skeleton:
             self.attributes = termios.tcgetattr(0)
             quiet = termios.tcgetattr(0)
             quiet[3] &= ~(termios.ECHO | termios.ICANON)
-            # Enter, ctrl+q, ctrl+z and ctrl+\ are kept as the app would get them.
+            # Enter, ctrl+q, ctrl+z and ctrl+\ are buffered as the app would receive them.
             quiet[0] &= ~(termios.IXON | termios.ICRNL)
             quiet[6][termios.VSUSP] = quiet[6][termios.VQUIT] = os.fpathconf(0, "PC_VDISABLE")
             termios.tcsetattr(0, termios.TCSANOW, quiet)
@@ -117,9 +117,9 @@ def terminal_size() -> tuple[int, int]:
 
 
 def write(text: str) -> None:
-    """Writes to the terminal, if that is still there."""
+    """Writes to the terminal, ignoring errors if it has closed."""
     try:
-        # Not by way of sys.stdout, which has an encoding of its own; what is no UTF-8 terminal gets ASCII only.
+        # Bypasses sys.stdout, which has its own encoding; a non-UTF-8 terminal is sent only ASCII.
         data = memoryview(text.encode("utf-8", "replace"))
         while data:
             data = data[os.write(1, data) :]
@@ -128,8 +128,10 @@ def write(text: str) -> None:
 
 
 def read_appearance(environ: dict[str, str]) -> dict[str, str]:
-    """``theme``, ``color`` and ``ascii`` from the configuration, read without a TOML parser: what stands in the
-    first table on lines of its own. The app reads it properly; here a wrong guess costs one flash."""
+    """Reads ``theme``, ``color`` and ``ascii`` from the top-level lines of the config file, without a TOML parser.
+
+    The app reads the file properly; a wrong guess here only causes one flash.
+    """
     values: dict[str, str] = {}
     try:
         with open(folders.config_file(environ), encoding="utf-8-sig") as file:
@@ -148,7 +150,10 @@ def read_appearance(environ: dict[str, str]) -> dict[str, str]:
 def frame(
     options: StartOptions, width: int, height: int, environ: dict[str, str], config: dict[str, str] | None = None
 ) -> str:
-    """The escape codes that draw the frame of ``width`` x ``height`` cells; ``config`` as ``configured`` gives it."""
+    """Returns the escape codes that draw the outline in ``width`` x ``height`` cells.
+
+    ``config`` comes from ``read_appearance``.
+    """
     config = config or {}
     ink = _SgrStyler(options, environ, config)
     plain = _ascii(options, environ, config.get("ascii", ""))
@@ -258,7 +263,7 @@ class _SgrStyler:
         return f"{layer};2;{value >> 16};{value >> 8 & 255};{value & 255}"
 
 
-#: Terminals that show 24 bit colour without saying so, as ``tui.look.tokens`` has them.
+#: Terminals that support 24-bit colour without advertising it; the same as in ``tui.look.tokens``.
 _TRUE_TERMS = ("xterm-kitty", "alacritty", "foot", "wezterm", "xterm-ghostty", "contour", "rio")
 
 
@@ -274,6 +279,6 @@ def _depth(environ: dict[str, str]) -> str:
 
 
 def _light(environ: dict[str, str]) -> bool:
-    """Tells whether the terminal says (``COLORFGBG``, e.g. ``0;15``) that its background is light."""
+    """Returns whether ``COLORFGBG`` (e.g. ``0;15``) reports a light background."""
     background = environ.get("COLORFGBG", "").rpartition(";")[2]
     return background.isdigit() and int(background) >= 7 and int(background) != 8

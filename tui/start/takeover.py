@@ -1,4 +1,4 @@
-"""The app takes the terminal over from the first picture: without a flicker, and with the keys typed meanwhile."""
+"""Hands the terminal from the first paint to the app, without flicker and with the keys typed in the meantime."""
 
 from __future__ import annotations
 
@@ -18,24 +18,26 @@ from tui.start.opening import Opening
 if TYPE_CHECKING:
     from tui.screens.main import MainScreen
 
-#: Polls, a millisecond apart, after which the takeover goes on without what it waits for.
+#: Number of polls, a millisecond apart, after which the takeover stops waiting.
 _POLLS = 200
-#: The same for keys that wait for the feed: actions look their objects up in its snapshot.
+#: Poll limit for keys that wait for the feed: actions look up their objects in its snapshot.
 _FEED_POLLS = 5000
 
 
 class Takeover:
-    """Lasts until the keys typed so far are done. So long the app shows the snapshot of the first picture: these keys
-    are meant for its rows."""
+    """Lasts until the keys typed so far are handled.
+
+    Until then the app shows the snapshot of the first paint, since those keys refer to its rows.
+    """
 
     def __init__(self, opening: Opening) -> None:
         self._opening = opening
         self.snapshot, opening.snapshot = opening.snapshot, None  # not kept beyond the takeover
         self.keys: deque[Event] = deque()
-        """Keys and pastes that wait for their turn."""
+        """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Starts the cluster, and waits until it knows what the first picture shows, or has a problem."""
+        """Starts the cluster and waits until it has listed everything in the first paint, or has a problem."""
         if self.snapshot is not None:
             await cluster.start()
             await _until(lambda: self._caught_up(cluster))
@@ -53,7 +55,7 @@ class Takeover:
             driver.rate = SLOW_RATE
 
     async def run(self, screen: MainScreen) -> None:
-        """Shows the app's own picture once that is complete, then does the keys one by one."""
+        """Shows the app's own screen once it is complete, then replays the keys one by one."""
         opening, driver = self._opening, self._driver
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = opening.skeleton.attributes
@@ -70,7 +72,7 @@ class Takeover:
             screen.dnet.deliver(self.keys.popleft())
             await _until(lambda: not is_busy(screen.app.screen))
         screen.typed_blind = False
-        while self.keys:  # typed at the app's own picture; waiting for each, a held key would never let this end
+        while self.keys:  # typed after the app's own paint; waiting after each would never end for a held key
             screen.dnet.deliver(self.keys.popleft())
 
 

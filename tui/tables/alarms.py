@@ -1,4 +1,4 @@
-"""Alarms: when each rang, why, and what became of it; and the rules that they ring by."""
+"""The alarms table (when each fired, why, and its state) and the list of rules."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tui.text.ago import clock, duration, span
 from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line, line, plain
 
-#: Cells from which the rules are a table.
+#: Minimum width for showing the rules as a table.
 _RULES_TABLE_WIDTH = 90
 
 
@@ -38,7 +38,7 @@ def _condition(rule: Rule) -> str:
 
 
 def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Detail:
-    """Describes an alarm: its reason, its rule, how it was told, and how it is silenced."""
+    """Describes an alarm: its reason, its rule, the notifications sent, and how to mute it."""
     rule = alarms.rule_of(alarm)
     if alarm.fired_at is not None:
         fired = f"{clock(alarm.fired_at, ctx.now)}, once" + (
@@ -85,7 +85,7 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
 
 
 def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
-    """All rules: a table of how each tells, or, where there is no room for that, their names and times."""
+    """Renders all rules as a table with their channels or, if too narrow, as names and delays."""
     if cells < _RULES_TABLE_WIDTH:
         short: list[Line] = [()]
         for rule in alarms.rules:
@@ -115,7 +115,7 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
 
 
 def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
-    """The list of one session."""
+    """Builds the alarms table for a session."""
     return TableSpec(
         id="alarms",
         title="Alarms",
@@ -172,5 +172,5 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
     )
 
 
-#: The list without a session: its columns, for keys and help.
+#: The table without a session, for key bindings and help.
 ALARMS: TableSpec[Alarm] = alarms_table(Alarms)

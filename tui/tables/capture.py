@@ -1,4 +1,4 @@
-"""Packets of containers: who sends what to whom, whether it arrived, where it was caught, and its first bytes."""
+"""The packet capture table: source, destination, delivery status, capture points and first bytes."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from tui.text.fit import cut_text
 from tui.text.span import BLANK, Line, Span, line
 
 if TYPE_CHECKING:
-    # Loaded with the first capture, not at every start.
+    # Imported on the first capture, to keep startup fast.
     from backends.capture.capture import Capture
     from backends.capture.packet_log import Packet
 
 _TONES = {"connect": "accent", "accept": "ok", "reset": "err", "refused": "err", "too big": "err", "missed": "warn"}
 _DELIVERY_LABELS = {"yes": ("yes", "muted"), "lost": (f"{sym('fail')} lost", "err"), "missed": ("? maybe", "warn")}
-#: Panes narrower than this have one line for the file, and none for each container.
+#: Panes narrower than this show one line for the file and none per container.
 _NARROW = 90
-#: Pairs that do not reach each other, as far as they are told.
+#: Maximum number of unreachable pairs listed.
 _MAX_PAIRS = 3
 
 
@@ -107,13 +107,13 @@ def _bytes(data: bytes, width: int) -> list[Line]:
 
 
 def _command(capture: Capture, snapshot: Snapshot) -> str:
-    """The command for scripts that captures the same."""
+    """Returns the headless command for the same capture."""
     names = (short_name(snapshot, key) for key in capture.keys)
     return command_line("dnet-tui capture", *names, *str(capture.options).split(), "-w", "capture.pcap")
 
 
 def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """What is wrong, where packets are caught, and the file."""
+    """Renders problems, the capture points and the output file."""
     if capture is None:
         return ()
     connections, rows = capture.packet_log, list[Line]()
@@ -154,7 +154,7 @@ def _file(capture: Capture, cells: int) -> Line:
 def capture_table(
     packets: Callable[[], Iterable[Packet]], capture: Callable[[], Capture | None] = lambda: None
 ) -> TableSpec[Packet]:
-    """The list of one capture; ``packets`` are those to show."""
+    """Builds the table for a capture; ``packets`` returns the packets to show."""
 
     def detail(packet: Packet, ctx: RenderContext, cells: int) -> Detail:
         current = capture()
@@ -195,5 +195,5 @@ def capture_table(
     )
 
 
-#: The list without a capture: its columns, for keys and help.
+#: The table without a capture, for key bindings and help.
 CAPTURE: TableSpec[Packet] = capture_table(lambda: ())

@@ -44,7 +44,7 @@ def text_column(
 def age_column(
     id: str, title: str, width: int, since: Callable[[R], float | None], **options: Unpack[ColumnOptions]
 ) -> Column[R]:
-    """``41d``, muted; the youngest come first, those not known last."""
+    """An age column (``41d``, muted); sorts newest first and unknown last."""
 
     def sort(row: R, _: RenderContext) -> float:
         at = since(row)
@@ -68,7 +68,7 @@ def count_column(
     cell: Callable[[R, RenderContext], Line | str] | None = None,
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
-    """Counts and sizes, the highest first; ``cell`` shows them in another way than as a number."""
+    """A column of counts or sizes, sorted descending; ``cell`` overrides how the number is rendered."""
     options = {"align": "r", "descending": True, **options}
     return Column(id, title, width, cell or (lambda r, m: count_cell(int(count(r, m)))), count, **options)
 
@@ -79,7 +79,7 @@ def state_column(
     status: Callable[[R, RenderContext], str],
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
-    """States, the worst first; ``word`` is the one that ``state_sort`` ranks."""
+    """A state column, sorted worst first by ``status``."""
     options = {"keep": True, "sort_key": "S", **options}
     return Column("state", "STATE", width, cell, lambda r, m: state_sort(status(r, m)), **options)
 
@@ -105,7 +105,7 @@ def image_column(width: int, image: Callable[[R], str], **options: Unpack[Column
 
 
 def state_sort(status: str) -> tuple[int, str]:
-    """Worst first, then by word."""
+    """Sort key: worst first, then alphabetical."""
     return (rank(status), status)
 
 
@@ -115,12 +115,12 @@ def age_cell(since: float | None, ctx: RenderContext) -> Line:
 
 
 def muted(text: str) -> Line:
-    """A secondary column."""
+    """Styles text as secondary."""
     return ((text, "muted"),)
 
 
 def count_cell(count: int) -> Line:
-    """A number; zero is quiet."""
+    """Formats a count; zero is muted."""
     return ((f"{count:,}", "" if count else "muted"),)
 
 
@@ -131,18 +131,18 @@ def node_cell(node_id: str, ctx: RenderContext) -> Line:
 
 
 def names_cell(names: Iterable[str], placeholder: str = "") -> Line:
-    """Names one after another; ``nothing`` (faint) where there is none."""
+    """Joins names with commas, or shows a faint ``placeholder`` if there are none."""
     text = ", ".join(names)
     return ((text, ""),) if text else ((placeholder, "faint"),)
 
 
 def labels_text(labels: Mapping[str, str]) -> str:
-    """``a=b c=d`` in the order of the keys; what the filter's ``label=`` reads."""
+    """Returns ``a=b c=d`` sorted by key, as matched by the ``label=`` filter."""
     return " ".join(f"{key}={value}" for key, value in sorted(labels.items()))
 
 
 def stack_name(name: str, stack: str, inside: bool) -> Line:
-    """A name; inside its stack's list the prefix that all share is muted."""
+    """Formats a name; within its stack's list the stack prefix is muted."""
     prefix = f"{stack}_"
     if inside and stack and name.startswith(prefix):
         return ((prefix, "muted"), (name[len(prefix) :], ""))

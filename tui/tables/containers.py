@@ -36,7 +36,6 @@ class ContainerRow(Value, frozen=True, kw_only=True):
 
     @property
     def key(self) -> Key:
-        """The container's."""
         return self.container.key
 
 
@@ -87,8 +86,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | Non
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Changed containers, those of changed tasks, and renamed ones of changed services; a node touches all, and so
-    does our own engine where it names the machine."""
+    """Returns changed containers, those of changed tasks, and renamed containers of changed services.
+
+    A node change affects all rows, as does a change of the local engine if it supplies the node name.
+    """
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
         return None

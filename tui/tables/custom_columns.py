@@ -1,4 +1,4 @@
-"""Columns of a list as the user's configuration wants them: which, in which order, how wide."""
+"""Applies the user's column configuration to a table: selection, order and widths."""
 
 from __future__ import annotations
 
@@ -11,13 +11,15 @@ from tui.actions.line.near import nearest
 from tui.tables.cells import text_column
 from tui.tables.spec import Column, RenderContext, TableSpec
 
-#: Cells of a column that shows a field or a label, where none are given.
+#: Default width of a column that shows a filter field or a label.
 _WIDTH = 16
 
 
 def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
-    """The list with these columns: ``name 30``, ``node``, ``label team 12``; a field of the filter will do, too. What
-    does not fit is left out from the end. Raises ``ValueError`` with a sentence."""
+    """Returns the table with the given columns: ``name 30``, ``node``, ``label team 12``, or any filter field.
+
+    Columns that do not fit are dropped from the end. Raises ``ValueError`` with a message for the user.
+    """
     columns = [_column(table, text) for text in specs]
     last = len(columns)
     shown = tuple(

@@ -1,4 +1,4 @@
-"""Room that docker takes on each node, the fullest first, and what a clean-up would free there."""
+"""Docker's disk usage per node, fullest first, and what a prune would reclaim."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from tui.text.fit import wrap
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
-    # Loaded with the first look at the disks.
+    # Imported on first use, to keep startup fast.
     from backends.disk_usage import DiskUse
 
 _GIB = 1 << 30
-#: Share of a disk from which it is told as nearly full.
+#: Fraction of a disk at which it counts as nearly full.
 _FULL = 0.9
-#: What a clean-up takes, with the price; volumes stay.
+#: What a prune removes, and the side effect; volumes are not pruned.
 _PARTS = (
     ("cache", "build step", "next build is slow"),
     ("image", "unused image", "pulled again"),
@@ -31,7 +31,7 @@ _PARTS = (
 
 
 def _number(count: int) -> str:
-    """In GiB; a dot for nothing."""
+    """Formats bytes as GiB, or a dot for zero."""
     return f"{count / _GIB:,.1f}" if count else "·"
 
 
@@ -101,7 +101,7 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
-    """The sum, and nodes that could not be asked."""
+    """Renders the totals, and the nodes that could not be measured."""
     measured, missing = [one for one in uses if not one.problem], [one for one in uses if one.problem]
     out: list[Line] = []
     if measured:
@@ -120,8 +120,10 @@ def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
 
 
 def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True) -> TableSpec[DiskUse]:
-    """The list; ``uses`` gives what is known, ``None`` while nodes are being asked. Without ``disks`` the columns on
-    the size of the disks are left out."""
+    """Builds the disk table. ``uses`` returns the measurements, or ``None`` while loading.
+
+    With ``disks`` false the disk size columns are omitted.
+    """
     disk_columns: tuple[Column[DiskUse], ...] = (
         Column("disk", "DISK", 13, lambda r, m: _gauge(r, 13), lambda r, m: (-_used_fraction(r), -r.total), drop=2),
         Column("used", "USED", 12, lambda r, m: _used(r), lambda r, m: -_used_fraction(r), align="r", drop=3),
@@ -154,5 +156,5 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
     )
 
 
-#: The list without a session: its columns, for keys and help.
+#: The table without a session, for key bindings and help.
 DISK: TableSpec[DiskUse] = disk_table(lambda: ())

@@ -1,4 +1,4 @@
-"""Examination of all networks: findings with evidence and mend, what could not be seen, what is good, all ways."""
+"""The doctor table: findings with evidence and fixes, skipped nodes, passed checks and the port matrix."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ if TYPE_CHECKING:
     from backends.doctor.history import Run
     from backends.faults.fault import NetworkFault
 
-#: Cells of the first column, and beside the sentence.
+#: Width of the first column, and the total width that is not available to the message.
 _CAUSE_WIDTH, _FIXED_WIDTH = 22, 28
-#: Cells by which the rest of a sentence stands further in than other rows below a row, to be below its beginning.
+#: Extra indent that aligns the rest of a message with its beginning.
 _INDENT = 18
 _RESULT_TEXTS = {"lost": "sent, not arrived", "filtered": "stopped by the packet filter there"}
 
 
 class DoctorRow(Value, frozen=True, kw_only=True):
-    """Finding, or a part of the rest of the report."""
+    """A finding, or another section of the report."""
 
     key: Key
     position: int
@@ -41,13 +41,13 @@ class DoctorRow(Value, frozen=True, kw_only=True):
 
 
 class DoctorResult(Value, frozen=True, kw_only=True):
-    """Report with the examinations before it."""
+    """A report and the runs that preceded it."""
 
     report: DoctorReport
     runs: tuple[Run, ...] = ()
 
     def rows(self) -> Iterable[DoctorRow]:
-        """Yields findings first, the worst in front."""
+        """Yields the findings, worst first, then the other sections."""
         from backends.doctor.examine import is_minor
 
         parts: list[tuple[str, str, str, str, NetworkFault | None]] = []
@@ -77,7 +77,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
     @property
     def unprobed(self) -> dict[str, str]:
-        """Why a node could not be looked into, and what would allow it, by its name."""
+        """Maps each node that could not be probed to the reason and how to fix it."""
         return {name: one.why for name, one in self.report.nodes.items() if one.method is None}
 
     def _history_summary(self) -> str:
@@ -140,7 +140,7 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
 
 
 def matrix(report: DoctorReport, cells: int) -> list[Line]:
-    """Draws which node reaches which: one sign for all ports, and below what is closed."""
+    """Renders the node-to-node matrix, with one symbol for all ports, then lists the failed checks."""
     names = list(report.nodes)
     by_pair: dict[tuple[str, str], dict[str, str]] = {}
     for (source, target, port), result in report.port_checks.items():
@@ -167,7 +167,7 @@ def matrix(report: DoctorReport, cells: int) -> list[Line]:
 
 
 def summary(result: DoctorResult, cells: int) -> list[Line]:
-    """What stands below the list where there is room: all that is good, and all ways."""
+    """Renders the passed checks and the port matrix, shown below the table if there is room."""
     room = max(24, cells // 3)
     good = [line((f"{sym('check')} ", "ok"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
     rows = [line(*good[at : at + 3]) for at in range(0, len(good), 3)]
@@ -175,7 +175,6 @@ def summary(result: DoctorResult, cells: int) -> list[Line]:
 
 
 def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[DoctorRow]:
-    """The list of one report."""
 
     def rows(_: Snapshot, __: Location) -> Iterable[DoctorRow]:
         result = get_result()
@@ -186,7 +185,7 @@ def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[Doc
         return _detail(row, result, ctx, cells) if result is not None else Detail("", ())
 
     def under(row: DoctorRow, _: RenderContext, cells: int) -> Sequence[Line]:
-        """The rest of a sentence that did not fit."""
+        """Returns the part of a message that did not fit."""
         column_width = cells + 10 - _FIXED_WIDTH
         rest = (
             ""

@@ -1,4 +1,4 @@
-"""A folder of a container: its files, the text of the one under the cursor, and the copies under way."""
+"""The file browser table: a container directory, a preview of the selected file, and running copies."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.text.ago import clock, size
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
-    # Loaded with the first folder, not at every start.
+    # Imported on first use, to keep startup fast.
     from backends.files.editing import FileContent
     from backends.files.folder import Entry
 
@@ -78,7 +78,7 @@ def files_table(
     content: Callable[[Entry], FileContent | str | None] = lambda _: None,
     footer: Callable[[RenderContext, int], Sequence[Line]] = lambda _, __: (),
 ) -> TableSpec[Entry]:
-    """The list of one folder. ``content`` gives what was read of a file, or why nothing was."""
+    """Builds the table for a directory. ``content`` returns a file's preview, or why there is none."""
     return TableSpec(
         id="files",
         title="Files",
@@ -115,9 +115,9 @@ def files_table(
 
 
 def entry_path(folder: str, name: str) -> str:
-    """Path of an entry; ``..`` is the folder above."""
+    """Returns an entry's normalised path."""
     return posixpath.normpath(posixpath.join(folder, name))
 
 
-#: The list without a container: its columns, for keys and help.
+#: The table without a container, for key bindings and help.
 FILES: TableSpec[Entry] = files_table(lambda: ())

@@ -1,4 +1,4 @@
-"""Forwarded ports: where each listens here, where it leads, and what passes through."""
+"""The port forwards table: local address, target and traffic."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.text.ago import plural, size
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
-    # Loaded with the first forwarded port, not at every start.
+    # Imported on first use, to keep startup fast.
     from backends.forwards import Forward
 
 
@@ -57,7 +57,7 @@ def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
 
 
 def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forward]:
-    """The list of one session; ``forwards`` gives its ports."""
+    """Builds the table for a session; ``forwards`` returns its port forwards."""
     return TableSpec(
         id="forwards",
         title="Forwards",
@@ -92,5 +92,5 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
     )
 
 
-#: The list without a session: its columns, for keys and help.
+#: The table without a session, for key bindings and help.
 FORWARDS: TableSpec[Forward] = forwards_table(lambda: ())

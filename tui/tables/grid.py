@@ -1,4 +1,4 @@
-"""Nodes with all that runs on them: the list of nodes, each with a sign for every task."""
+"""The grid view: the nodes table with a symbol for every task below each node."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from tui.tables.spec import RenderContext, TableSpec
 from tui.text.fit import cut_line, line_width
 from tui.text.span import Line, Span
 
-#: Columns of the nodes that stay.
+#: Columns taken from the nodes table.
 _COLUMN_IDS = ("name", "role", "state", "availability", "tasks", "cpu", "memory")
 #: Cells in front of the tasks.
 _INDENT = 4
 
 
 def _tasks(node: Node, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """``●●◐ shop_api  ● shop_web``, no service parted between two rows."""
+    """Renders ``●●◐ shop_api  ● shop_web``, never splitting a service across rows."""
     related = relations(ctx.snapshot)
     symbols: dict[str, list[Span]] = {}
     for task in related.tasks_on(node.id):

@@ -1,4 +1,4 @@
-"""The journal: changes made from here, newest first, with time, context, equal docker command and outcome."""
+"""The journal table: changes made with dnet-tui, newest first, with context, docker command and outcome."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from tui.text.fit import cut_line
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
-    # Loaded with the first change, not at every start.
+    # Imported on first use, to keep startup fast.
     from backends.change.run.journal import JournalEntry
 
-#: (symbol, token, word) of each ``backends.change.run.journal.Ending``.
+#: (symbol, style, label) for each journal outcome.
 _OUTCOMES = MappingProxyType(
     {
         "sent": ("unknown", "warn", "unknown"),
@@ -40,7 +40,7 @@ _TIME = 12
 
 
 def journal_key(entry: JournalEntry) -> Key:
-    """Of its row: a change is no object of the swarm."""
+    """Returns a synthetic row key; a journal entry is not a swarm object."""
     return Key(Kind.ENGINE, f"journal/{entry.id}")
 
 
@@ -86,7 +86,7 @@ def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
     sheet.command(entry.line)
     compact = (
         cut_line(line(outcome_line(entry), (f"   {clock(entry.time, ctx.now)}   {entry.context}", "muted")), cells),
-        # Whole: in the list it is cut, and what is further down can be scrolled to.
+        # In full: the table truncates it, and the pane can be scrolled.
         *command_lines(entry.line, cells, "strong"),
         one_row("result", entry.detail, cells=cells),
         one_row("undo", (entry.undo if sent else "") or entry.lost or "none", cells=cells),
@@ -106,7 +106,7 @@ def _footer(where: str) -> Callable[[RenderContext, Location, int], Sequence[Lin
 
 
 def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> TableSpec[JournalEntry]:
-    """The list of one journal; ``entries`` gives its changes in any order, ``where`` says where it is kept."""
+    """Builds the journal table; ``entries`` returns entries in any order, ``where`` names the storage location."""
 
     def rows(_: Snapshot, __: Location) -> Iterable[JournalEntry]:
         return entries()
@@ -160,5 +160,5 @@ def _line(entry: JournalEntry) -> str:
     return entry.line.removeprefix("docker ")
 
 
-#: The list without a journal: its columns, for keys and help.
+#: The table without a journal, for key bindings and help.
 JOURNAL: TableSpec[JournalEntry] = journal_table(lambda: (), "the state home")

@@ -1,4 +1,4 @@
-"""Columns and filter fields for CPU, memory, network and disk, the same in every list whose rows have them."""
+"""Columns and filter fields for CPU, memory, network and disk, shared by all tables with metrics."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tui.text.span import Line
 
 R = TypeVar("R")
 
-#: Group of the columns that one key sorts by, one after another.
+#: Column group that one sort key cycles through.
 LOAD = "load"
 
 
@@ -30,8 +30,10 @@ _METRICS: tuple[tuple[str, int, Callable[[Load], Line], Callable[[Load], float]]
 def load_columns(
     key: Callable[[R], Key], *, shown: int = 0, drop: int = 3, ids: Sequence[str] = ("cpu", "memory", "net", "disk")
 ) -> tuple[Column[R], ...]:
-    """CPU, memory, network, disk: as many as there are ``ids``. The first ``shown`` stand in every list with room for
-    them, the others where it is sorted by one of them."""
+    """Returns one column per entry of ``ids``, in the order CPU, memory, network, disk.
+
+    The first ``shown`` are visible whenever they fit; the rest only when the table is sorted by one of them.
+    """
 
     def column(at: int) -> Column[R]:
         title, width, cell, value = _METRICS[at]
@@ -53,8 +55,10 @@ def load_columns(
 
 
 def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
-    """Fields of the filter: ``cpu>50%``, ``mem>1g``, ``net>1m``, ``disk>1m``, and what scripts are told by name. Those
-    with ``%`` are for values in percent."""
+    """Returns the numeric filter fields (``cpu>50%``, ``mem>1g``, ``net>1m``, ``disk>1m``), also used by scripts.
+
+    Names ending in ``%`` are for percentages.
+    """
     cpu, memory = _value(key, lambda load: load.cpu), _value(key, lambda load: load.memory)
     share = _value(key, lambda load: 100 * load.memory / load.memory_limit if load.memory_limit else -1.0)
     return {
@@ -72,5 +76,5 @@ def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderCo
 
 
 def _value(key: Callable[[R], Key], value: Callable[[Load], float]) -> Callable[[R, RenderContext], float]:
-    """A figure of a row; below all others where it is not known."""
+    """Returns a getter for a row's metric; unknown values sort below all others."""
     return lambda r, m: value(load) if (load := load_of(m.snapshot, key(r))) is not None else -1.0

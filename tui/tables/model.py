@@ -1,4 +1,4 @@
-"""The rows of one list as pure data: projected, filtered, grouped and sorted, with cursor and marks by key."""
+"""A table's rows as plain data: filtered, grouped and sorted, with cursor and marks tracked by key."""
 
 from __future__ import annotations
 
@@ -21,18 +21,18 @@ class Delta(Struct):
     """Effect of an update on the rows."""
 
     rows: set[Key] = field(default_factory=set)
-    """Rows that came, changed or went."""
+    """Rows that were added, changed or removed."""
     everything: bool = False
-    """Any row may look different; ``rows`` says nothing then."""
+    """Whether any row may have changed; ``rows`` is then meaningless."""
     moved: bool = False
-    """Whether the list of rows shown, or their order, is another."""
+    """Whether the set of visible rows or their order changed."""
 
 
 class TableModel(Generic[R]):
-    """Rows by key, and the order in which the ones that pass filter and faults-only are shown.
+    """Rows by key, and the order of those that pass the filter and faults-only mode.
 
-    ``hold`` in updates keeps rows where they are although they would sort elsewhere now: a list keeps its order while
-    somebody works in it. New rows come in where they sort; :meth:`settle` puts all right.
+    Passing ``hold`` to an update keeps existing rows in position, so that the table does not reorder while the user
+    works in it. New rows are inserted in sort order; :meth:`settle` re-sorts everything.
     """
 
     def __init__(self, spec: TableSpec[R], location: Location) -> None:
@@ -40,7 +40,7 @@ class TableModel(Generic[R]):
         self.location = location
         self.ctx: RenderContext | None = None
         self.rows: dict[Key, R] = {}
-        """All rows in the place's scope."""
+        """All rows in the location's scope."""
         self.order: list[Key] = []
         """Keys of the rows shown, from the top. Read only."""
         self.predicate: Predicate | None = None
@@ -49,29 +49,29 @@ class TableModel(Generic[R]):
         self.reverse = location.reverse
         self.cursor: Key | None = None
         self.pending_cursor: Key | None = location.cursor
-        """Where the cursor goes as soon as that row is there, unless it is moved before; nowhere else until then."""
+        """The row to select once it appears, unless the cursor is moved first; nothing is selected until then."""
         self.lost: tuple[Key, int] | None = None
-        """The row under the cursor that went by itself, and its place: nothing has the cursor until it is moved, or
-        that row is back."""
+        """Key and index of the selected row that disappeared; nothing is selected until it returns or the cursor
+        moves.
+        """
         self._last_cursor: Key | None = None
-        """Where the cursor was when a filter hid the last row: it goes back if that row is among the first that
-        return."""
+        """The selected row when a filter emptied the table; it is selected again if it is among the first to return."""
         self.marks: dict[Key, None] = {}
         """In the order they were set."""
         self.marks_lost = False
-        """Whether the last marked row went by itself: what was meant is gone, and the cursor stands elsewhere."""
+        """Whether the last marked row disappeared; actions must not then fall back to the cursor row."""
         self.settled = True
-        """Whether every row stands where it sorts."""
+        """Whether all rows are in sort order."""
         self._ranks: list[Rank] = []
         self._rank_of: dict[Key, Rank] = {}
         self._rank = ranker(spec, self.sort, self.reverse)
         self._rank_cache: dict[Key, Rank] = {}
-        """Ranks of rows, shown or not, from the top: what is filtered again and again need not be sorted again."""
+        """Sorted ranks of all rows, visible or not, so that repeated filtering needs no sorting."""
 
     # Rows
 
     def set(self, ctx: RenderContext, hold: bool = False) -> Delta:
-        """All rows anew."""
+        """Rebuilds all rows."""
         self.ctx = ctx
         key = self.spec.key
         self._rank_cache = {}
@@ -81,7 +81,7 @@ class TableModel(Generic[R]):
         return Delta(everything=True, moved=self._arrange(hold))
 
     def update(self, ctx: RenderContext, changes: Changes, hold: bool = False) -> Delta:
-        """Only the rows that ``changes`` touch."""
+        """Updates only the rows affected by ``changes``."""
         if self.ctx is None:
             return self.set(ctx)
         keys = self.touched(ctx.snapshot, changes)
@@ -91,11 +91,11 @@ class TableModel(Generic[R]):
         build_row = self.spec.row
         if build_row is None:
             return self.set(ctx, hold) if keys else Delta()
-        delta = Delta(everything=changes.links)  # rows of a node that does not answer look different
+        delta = Delta(everything=changes.links)  # rows of an unresponsive node are rendered differently
         rows = self.rows
         for key in keys:
             new, old = build_row(ctx.snapshot, self.location, key), rows.get(key)
-            # With an ``affected`` of its own, a list shows more of a row than its object.
+            # A table with its own ``affected`` shows data from outside the row's object.
             if new is old and (new is None or self.spec.affected is None):
                 continue
             delta.rows.add(key)
@@ -134,7 +134,7 @@ class TableModel(Generic[R]):
         return self.predicate is None or self.predicate(row, ctx)
 
     def _arrange(self, hold: bool = False) -> bool:
-        """Sorts all rows; answers whether the order changed."""
+        """Sorts all rows; returns whether the order changed."""
         ctx = self.ctx
         if ctx is None:
             return False
@@ -155,7 +155,7 @@ class TableModel(Generic[R]):
         return self._set_order(ranks)
 
     def _refilter(self) -> bool:
-        """Chooses anew which rows are shown; answers whether the order changed."""
+        """Reapplies the filter; returns whether the order changed."""
         ctx, rows = self.ctx, self.rows
         if ctx is None:
             return False
@@ -180,7 +180,7 @@ class TableModel(Generic[R]):
         return before != self.order
 
     def _rearrange(self, keys: Iterable[Key], hold: bool) -> bool:
-        """Puts single rows where they belong."""
+        """Moves individual rows to their sorted positions."""
         ctx = self.ctx
         assert ctx is not None
         moved = False
@@ -210,11 +210,11 @@ class TableModel(Generic[R]):
         return moved
 
     def settle(self) -> bool:
-        """Filters and sorts anew where rows were held or their figures changed; answers whether anything moved."""
+        """Filters and sorts again after rows were held or their metrics changed; returns whether anything moved."""
         if self.settled:
             return False
         if self.spec.row is None and self.ctx is not None:
-            return self.set(self.ctx).moved  # which rows there are may depend on them, too
+            return self.set(self.ctx).moved  # the set of rows may depend on the metrics, too
         self._rank_cache = {}
         return self._arrange()
 
@@ -223,7 +223,7 @@ class TableModel(Generic[R]):
         return key in self._rank_of
 
     def index(self, key: Key | None) -> int:
-        """Place of a row in ``order``, -1 if it is not shown."""
+        """Returns a row's index in ``order``, or -1 if it is hidden."""
         rank = None if key is None else self._rank_of.get(key)
         return -1 if rank is None else bisect_left(self._ranks, rank)
 
@@ -242,25 +242,29 @@ class TableModel(Generic[R]):
     # Filter and order
 
     def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
-        """Shows only rows for which it holds; answers whether anything moved. Where it holds for none for which
-        ``within`` does not, and that is what is shown, the others are not looked at."""
+        """Shows only rows that match ``predicate``; returns whether anything moved.
+
+        ``within`` is a predicate that ``predicate`` narrows. If it is the current one, only visible rows are tested.
+        """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
         if predicate is not None and self.lost is not None and self.lost[0] not in self.rows:
-            self.lost = None  # somebody looks for another one
+            self.lost = None  # the user is searching for another row
         if not narrower or self.ctx is None:
             return self._refilter()
         rows, ctx = self.rows, self.ctx
         return self._set_order([entry for entry in self._ranks if self._shows(rows[entry[-1]], ctx)], by_user=True)
 
     def faults_only(self, on: bool) -> bool:
-        """Shows only what is wrong; answers whether anything moved."""
+        """Toggles showing only faulty rows; returns whether anything moved."""
         self.faults = on
         return self._refilter()
 
     def sort_by(self, column: str, reverse: bool = False) -> bool:
-        """Sorts by a column, ``""`` is the own order; answers whether anything moved. Columns that do not sort raise
-        ``LookupError``."""
+        """Sorts by a column, or in the default order for ``""``; returns whether anything moved.
+
+        Raises ``LookupError`` if the column is not sortable.
+        """
         if column and not any(one.id == column and one.sort for one in self.spec.columns):
             raise LookupError(f"{self.spec.id} does not sort by {column}")
         self.sort, self.reverse = column, reverse
@@ -271,8 +275,10 @@ class TableModel(Generic[R]):
     # Cursor
 
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
-        """The cursor stays on its object. Where that went by itself, nothing has it; where somebody chose other rows
-        (``chosen``), the next one that is left."""
+        """Keeps the cursor on its object.
+
+        If the row disappeared, nothing is selected; if the user filtered it out (``by_user``), the next row is.
+        """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
         if self.lost is not None and self.lost[0] in self._rank_of:
@@ -284,7 +290,7 @@ class TableModel(Generic[R]):
             self.lost = (self.cursor, before.index(self.cursor) if self.cursor in before else 0)
             self.cursor = None
         if self.lost is not None and before:
-            # Its place is behind the row that stood above it, wherever that is now.
+            # Keep its position just below the row that was above it.
             above = next((key for key in reversed(before[: self.lost[1]]) if key in self._rank_of), None)
             self.lost = (self.lost[0], self.index(above) + 1)
         if self.lost is not None or (self.cursor is None and self.pending_cursor is not None):
@@ -311,20 +317,21 @@ class TableModel(Generic[R]):
 
     @property
     def cursor_to_restore(self) -> Key | None:
-        """The row that has the cursor, had it until it went, or will have it: what coming back goes to."""
+        """The selected, lost or pending row: the one to select when the user returns to this table."""
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
     def move(self, by: int) -> bool:
-        """Moves the cursor by rows, as far as there are rows; answers whether it moved. From where a row went, one
-        step goes to the row that was next to it."""
+        """Moves the cursor by ``by`` rows, clamped to the table; returns whether it moved.
+
+        If the selected row disappeared, one step goes to its former neighbour.
+        """
         at = self.index(self.cursor)
         if at < 0:
             at = (self.lost[1] if self.lost is not None else 0) - (by > 0)
         return bool(self.order) and self.move_to(self.order[min(max(at + by, 0), len(self.order) - 1)])
 
     def move_to(self, key: Key) -> bool:
-        """Puts the cursor on a row; one that is not shown is taken when it comes, and no other meanwhile. Answers
-        whether it moved."""
+        """Selects a row and returns whether the cursor moved. A hidden row is selected once it appears."""
         self.marks_lost = False
         if key not in self._rank_of:
             self.cursor, self.pending_cursor, self.lost = None, key, None
@@ -361,8 +368,10 @@ class TableModel(Generic[R]):
         return sum(key not in self._rank_of for key in self.marks)
 
     def targets(self) -> tuple[Key, ...]:
-        """Marked rows that are shown, in their order; without marks the row under the cursor. Where rows were marked,
-        and none of them can be seen, it is none."""
+        """Returns the visible marked rows in order, or the selected row if there are no marks.
+
+        Empty if rows were marked but none is visible.
+        """
         if not self.marks:
             return () if self.cursor is None or self.marks_lost else (self.cursor,)
         return tuple(sorted((key for key in self.marks if key in self._rank_of), key=self.index))

@@ -1,4 +1,4 @@
-"""Names that a container may use: what its resolver answers, beside what the swarm means."""
+"""The DNS names table: what a container's resolver returns, next to what the swarm expects."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.tables.spec import Column, Detail, RenderContext, SortKey, TableSpec
 from tui.text.span import Line
 
 if TYPE_CHECKING:
-    # Loaded when somebody looks at names, not at every start.
+    # Imported on first use, to keep startup fast.
     from backends.names.compare import NameComparison
     from backends.names.lookup import DnsReport
 
@@ -50,7 +50,7 @@ def _group(row: NameComparison, _: RenderContext) -> tuple[int, str]:
 
 
 def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparison]:
-    """The list of one session; ``names`` gives what is known, ``None`` while it is being asked."""
+    """Builds the table for a session; ``names`` returns the results, or ``None`` while loading."""
 
     def rows() -> Sequence[NameComparison]:
         result = names()
@@ -94,5 +94,5 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
     )
 
 
-#: The list without a session: its columns, for keys and help.
+#: The table without a session, for key bindings and help.
 NAMES: TableSpec[NameComparison] = names_table(lambda: None)

@@ -1,4 +1,4 @@
-"""The list of networks: those of the swarm, then those of the node."""
+"""The networks table: swarm networks first, then local ones."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def _used_count(network: Network, ctx: RenderContext) -> float:
 
 
 def endpoint_count(network: Network, snapshot: Snapshot) -> int:
-    """Endpoints of tasks and containers, without making rows of them."""
+    """Counts the endpoints of tasks and containers without building their rows."""
     related = relations(snapshot)
     tasks = [t for t in related.tasks_in(network.id) if not t.is_over]
     task_ids = {t.id for t in tasks}

@@ -20,7 +20,7 @@ from tui.text.span import Line, plain
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Changed nodes, and those of changed tasks; a task that moved or went touches all."""
+    """Returns changed nodes and the nodes of changed tasks; a removed task affects all rows."""
     if changes.links:
         return None
     keys: set[Key] = set()
@@ -39,7 +39,7 @@ _VERSIONS: Memo[Mapping[str, int]] = Memo()
 
 
 def most_common_version(nodes: Mapping[str, Node]) -> str:
-    """The engine version that most nodes have; empty where nothing is known."""
+    """Returns the most common engine version, or an empty string if none is known."""
     counts = _VERSIONS.get((nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version))
     return max(counts, key=lambda v: (counts[v], v), default="")
 
@@ -73,7 +73,7 @@ def _memory(node: Node) -> str:
 
 
 def _disk_free(node: Node, ctx: RenderContext) -> Line:
-    """``▲ 5.8 GiB``: the sign where less than a tenth is free."""
+    """Formats free disk space, with a warning symbol below 10 %: ``▲ 5.8 GiB``."""
     load = ctx.snapshot.load.get(node.id)
     if load is None or not load.disk:
         return ()
@@ -81,7 +81,7 @@ def _disk_free(node: Node, ctx: RenderContext) -> Line:
 
 
 def _disk_left(node: Node, ctx: RenderContext) -> float:
-    """Share of the disk that is free; above all others where it is not known."""
+    """Returns the free fraction of the disk; unknown values sort above all others."""
     load = ctx.snapshot.load.get(node.id)
     return load.disk_free / load.disk if load is not None and load.disk else 2.0
 
@@ -91,8 +91,11 @@ def _platform(node: Node) -> str:
 
 
 def _record(n: Node, ctx: RenderContext) -> Record:
-    """JSON of a node. ``reached`` is ``self``, ``live``, or why its engine was not asked: ``stale``, ``denied``,
-    ``unreachable``, ``connecting``, ``no``; ``reached_how`` says it in the words of the screen."""
+    """Returns a node as JSON.
+
+    ``reached`` is ``self``, ``live``, or why its engine is not connected: ``stale``, ``denied``, ``unreachable``,
+    ``connecting``, ``no``. ``reached_how`` is the same as displayed in the UI.
+    """
     link = ctx.snapshot.links.get(n.id)
     own = n.id == ctx.snapshot.node_id
     if own:

@@ -1,4 +1,4 @@
-"""The list of compose projects, which stands in place of the stacks on an engine without a swarm."""
+"""The Compose projects table, which replaces the stacks table on a standalone engine."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def _created(project: Project) -> float | None:
     return min((one.created for one in project.containers if one.created is not None), default=None)
 
 
-#: Its columns have IDs of those of the stacks: the same keys sort both.
+#: Uses the column IDs of the stacks table, so the same keys sort both.
 PROJECTS: TableSpec[Project] = TableSpec(
     id="stacks",
     title="Compose projects",

@@ -10,12 +10,12 @@ from tui.tables.spec import Column, RenderContext, TableSpec
 
 R = TypeVar("R")
 
-#: ``(group, value, …, key)``: no two are equal, so that the order is always the same.
+#: ``(group, value, …, key)``; the key makes each rank unique, so the order is deterministic.
 Rank = tuple[Any, ...]
 
 
 class Descending:
-    """Reverses the order of a text or tuple, which minus cannot."""
+    """Reverses the sort order of a string or tuple, which cannot be negated."""
 
     __slots__ = ("value",)
 
@@ -37,9 +37,10 @@ def _descending(value: Any) -> Any:
 
 
 def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, RenderContext], Rank]:
-    """A function that ranks rows, told with their keys: by group, by the column ``sort`` (``reverse`` against its own
-    first direction), by the list's own order, by key. With no ``sort``, ``reverse`` turns the first column of the own
-    order round."""
+    """Returns a function that ranks a row by group, the ``sort`` column, the table's default order, then key.
+
+    ``reverse`` inverts the direction of ``sort``, or of the first default column if ``sort`` is empty.
+    """
     by_id = {column.id: column for column in spec.columns}
     parts: list[tuple[Column[R], bool]] = []
     for name in ([sort] if sort else []) + [name for name in spec.order if name != sort]:

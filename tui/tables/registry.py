@@ -1,4 +1,4 @@
-"""All lists by the view they are shown in."""
+"""All tables, by view name."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.tables.spec import TableSpec
 if TYPE_CHECKING:
     from backends.api import EventLog
 
-#: Module of ``tui.tables`` for each view; its list has the view's name there, in capitals.
+#: The ``tui.tables`` module of each view; it defines the table under the view's name in upper case.
 _MODULES = {
     **{
         view: view for view in ("nodes", "services", "tasks", "networks", "containers", "stacks", "events", "endpoints")
@@ -25,7 +25,7 @@ _MODULES = {
 
 
 class _Tables(Mapping[str, TableSpec[Any]]):
-    """Imports each list when it is asked for: the first picture needs one."""
+    """Imports each table on demand, since the first paint needs only one."""
 
     def __getitem__(self, view: str) -> TableSpec[Any]:
         table: TableSpec[Any] = getattr(import_module(f"tui.tables.{_MODULES[view]}"), view.upper())
@@ -38,8 +38,8 @@ class _Tables(Mapping[str, TableSpec[Any]]):
         return len(_MODULES)
 
 
-#: Lists by view. What a place really shows says :func:`table_of`: the events need their log, and the tasks of one
-#: service have columns of their own.
+#: Tables by view. Use :func:`table_of` for the table that a location actually shows: events need their log, and the
+#: tasks of one service have their own columns.
 TABLES: Mapping[str, TableSpec[Any]] = _Tables()
 
 
@@ -49,8 +49,10 @@ def table_of(
     columns: Mapping[str, Sequence[str]] | None = None,
     plain: bool = False,
 ) -> TableSpec[Any]:
-    """The list of a place. ``log`` is the cluster's (``cluster.events``), ``columns`` are the user's own by view,
-    ``plain`` is true without a swarm. Raises ``LookupError`` where the view is no list."""
+    """Returns the table for a location; raises ``LookupError`` if the view is not a table.
+
+    ``log`` is ``cluster.events``, ``columns`` holds the user's columns by view, ``plain`` is true without a swarm.
+    """
     if location.view == "stacks" and plain:
         from tui.tables.projects import PROJECTS
 

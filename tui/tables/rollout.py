@@ -1,4 +1,4 @@
-"""The replicas of one rollout with their attempts; errors in full below each row."""
+"""The table of a rollout's replicas and their attempts, with full errors below each row."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from tui.text.fit import line_width, wrap
 from tui.text.span import Line
 
 if TYPE_CHECKING:
-    # Loaded with the first rollout, not at every start.
+    # Imported on first use, to keep startup fast.
     from backends.rollouts.rollout import Replica, ReplicaStep, Rollout
 
-#: Tries before the present one that have rows of their own.
+#: Maximum number of earlier attempts that get their own rows.
 MAX_EARLIER_ATTEMPTS = 3
 
 
@@ -32,23 +32,22 @@ class AttemptRow(Value, frozen=True, kw_only=True):
     node_id: str
     step: ReplicaStep
     number: int
-    """Which try it is, 0 of a task from before."""
+    """The attempt number; 0 for a task that predates the rollout."""
     first: bool
     """Whether it is the first row of its replica."""
     error: str = ""
     same_error_as: str = ""
-    """Where the same error is told already."""
+    """The replica that already shows the same error."""
     repeats: int = 1
-    """Tries in a row with this error, this one the newest."""
+    """Number of consecutive attempts with this error; this row is the newest."""
 
     @property
     def key(self) -> Key:
-        """The task's."""
         return self.task.key
 
 
 def attempts(run: Rollout) -> list[AttemptRow]:
-    """The rows of a rollout, by replica, the oldest try first."""
+    """Returns a rollout's rows by replica, oldest attempt first."""
     rows: list[AttemptRow] = []
     first_shown: dict[str, str] = {}
     for lane in run.replicas:
@@ -92,7 +91,7 @@ def _error(task: Task) -> str:
 
 
 def _group_repeats(tries: Sequence[Task]) -> list[list[Task]]:
-    """Tries in a row that failed with one error are one: what is tried for ever would hide the rest."""
+    """Groups consecutive attempts that failed with the same error, so that a crash loop does not hide the rest."""
     groups: list[list[Task]] = []
     for task in tries:
         error_key = fingerprint(_error(task))
@@ -111,7 +110,7 @@ def _lane_of(row: AttemptRow, run: Rollout) -> Replica:
 
 
 def _under(row: AttemptRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """The whole error, or what a try waits for."""
+    """Returns the full error, or what the attempt is waiting for."""
     attempt_count = f"{row.repeats} tries" if row.repeats > 1 else ""
     if row.error and row.same_error_as:
         return (((", ".join(filter(None, ("same error as " + row.same_error_as, attempt_count))), "muted"),),)
@@ -149,7 +148,7 @@ def _step_sort(row: AttemptRow, ctx: RenderContext) -> int:
 def _image(row: AttemptRow, ctx: RenderContext) -> Line:
     from tui.details.rollout.rollout import tag
 
-    # Two repositories may have the same tag: the name tells them apart then.
+    # Two repositories may use the same tag; show the name in that case.
     service = ctx.snapshot.services.get(row.task.service_id)
     own = short_image(row.task.image)
     others = () if service is None else (service.image, service.previous_image)
@@ -180,7 +179,7 @@ _COLUMNS: tuple[Column[AttemptRow], ...] = (
 
 
 def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpec[AttemptRow]:
-    """The list of a place's service. ``run_of`` works a rollout out."""
+    """Builds the table for the location's service; ``run_of`` computes its rollout."""
 
     def service_of(location: Location) -> str:
         return location.scope[-1].id if location.scope and location.scope[-1].kind is Kind.SERVICE else ""
@@ -247,5 +246,5 @@ def _rollout_from_snapshot(snapshot: Snapshot, service_id: str) -> Rollout | Non
     return rollout(service, snapshot, snapshot.taken) if service is not None else None
 
 
-#: Worked out from the snapshot alone; the page has one that knows the present and the events.
+#: Computed from the snapshot alone; the page builds its own using the current time and events.
 ROLLOUT: TableSpec[AttemptRow] = rollout_table(_rollout_from_snapshot)

@@ -14,7 +14,7 @@ from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.span import Line, line, plain
 
 if TYPE_CHECKING:
-    # Loaded with the first rollout, not at every start.
+    # Imported on first use, to keep startup fast.
     from backends.rollouts.rollout import Rollout
 
 #: Phases in sorting order: rollouts in progress or waiting for a decision come first.

@@ -18,7 +18,7 @@ from tui.tables.spec import Column, Record, RenderContext, TableSpec
 from tui.text.ago import stamp
 from tui.text.span import Line
 
-#: Short words for ``--mode``, as the list has room for.
+#: Abbreviations of ``--mode`` values that fit the column.
 MODES = {Mode.REPLICATED: "repl", Mode.GLOBAL: "global", Mode.REPLICATED_JOB: "job", Mode.GLOBAL_JOB: "gl job"}
 
 
@@ -31,7 +31,6 @@ class ServiceRow(Value, frozen=True, kw_only=True):
 
     @property
     def key(self) -> Key:
-        """The service's."""
         return self.service.key
 
 
@@ -65,7 +64,7 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ServiceRow | None:
 
 
 def affected_services(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Services that a change touches: themselves, and those of changed tasks. A node touches all."""
+    """Returns changed services and those of changed tasks; a node change affects all rows."""
     keys: set[Key] = set()
     for key in changes.keys:
         if key.kind is Kind.SERVICE:
@@ -80,13 +79,13 @@ def affected_services(snapshot: Snapshot, location: Location, changes: Changes) 
 
 
 def health(service: Service, ctx: RenderContext) -> ServiceHealth:
-    """The state of a service at the moment; remembered while nothing of it changes."""
+    """Returns a service's current health, cached until the service changes."""
     cached = services_health(ctx.snapshot, ctx.now).get(service.id)
     return cached or service_health(service, None, ctx.snapshot.nodes, ctx.now)
 
 
 def replicas_cell(service: Service, ctx: RenderContext) -> Line:
-    """``3/4``; bold and coloured where something is missing."""
+    """Formats ``3/4``, bold and coloured if replicas are missing."""
     h = health(service, ctx)
     if h.word == "complete":
         return ((f"{h.wanted}/{h.wanted}", ""),)
@@ -96,13 +95,13 @@ def replicas_cell(service: Service, ctx: RenderContext) -> Line:
 
 
 def state_line(service: Service, ctx: RenderContext) -> Line:
-    """``◐ updating 3/8``: the state, during a rollout with how far it is."""
+    """Formats the state, with progress during a rollout: ``◐ updating 3/8``."""
     h = health(service, ctx)
     return health_state(h.word, f"updating {h.updated}/{h.wanted}" if h.word == "updating" and h.wanted else "")
 
 
 def ports_cell(service: Service) -> Line:
-    """``80 443``; those in host mode with ``host`` behind them."""
+    """Formats ``80 443``; host-mode ports are followed by ``host``."""
     out: list[tuple[str, str]] = []
     for port in sorted(service.ports, key=lambda p: (p.mode, p.published or p.target)):
         text = str(port.published or "auto") + ("" if port.protocol == "tcp" else f"/{port.protocol}")
@@ -131,7 +130,7 @@ def _haystack(row: ServiceRow, ctx: RenderContext) -> str:
 
 
 def _record(row: ServiceRow, ctx: RenderContext) -> Record:
-    """JSON of a service. ``state`` is the word on screen (``healthy``, ``failing``, ``pending``, …)."""
+    """Returns a service as JSON. ``state`` is as displayed (``healthy``, ``failing``, ``pending``, …)."""
     s = row.service
     h = health(s, ctx)
     return {

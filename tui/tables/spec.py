@@ -1,6 +1,6 @@
-"""Declaration of a list: its rows, columns, sort orders, filters, faults and detail, for screen and scripts.
+"""Declares a table for both the UI and scripts: rows, columns, sort orders, filters, faults and detail.
 
-Nothing here knows Textual; ``tui.widgets.table`` shows it, ``tui.tables.model`` projects and sorts it.
+Independent of Textual: ``tui.tables.model`` builds and sorts the rows, ``tui.widgets.table`` displays them.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ if TYPE_CHECKING:
 R = TypeVar("R")
 #: A JSON object.
 Record = dict[str, "Json"]
-#: Anything that orders: a string, a number, or a tuple of these.
+#: A sortable value: a string, a number, or a tuple of these.
 SortKey = str | float | int | tuple["SortKey", ...]
 
 
 @dataclass(frozen=True, slots=True)
 class RenderContext:
-    """Everything that rendering may depend on beside the row; injected, so that tests are repeatable."""
+    """Everything that rendering may depend on besides the row; injected so that tests are deterministic."""
 
     snapshot: Snapshot
     now: float
@@ -48,22 +48,22 @@ class RenderContext:
     reach: Mapping[str, Reach] = field(default_factory=dict)
     """SSH state of other nodes, by node ID; absent until a node is first needed."""
     ssh_prompts: tuple[tuple[Question, int], ...] = ()
-    """Open SSH questions, each with the number of logins waiting for it."""
+    """Open SSH prompts, each with the number of logins waiting on it."""
     history: Callable[[str], Sequence[Load]] = lambda _: ()
-    """Load of the last minutes of a container, by its name in ``NodeLoad``, or of a node."""
+    """Returns the recent load of a node, or of a container by its name in ``NodeLoad``."""
     joining: tuple[str, ...] = ()
-    """Machines whose join has no result yet."""
+    """Hosts that are still joining the swarm."""
     pending_confirmations: tuple[str, ...] = ()
-    """Questions about changes that came too late to open by themselves, by their titles."""
+    """Titles of change confirmations that arrived too late to open automatically."""
     traffic: Callable[[bool], Traffic | None] = lambda _: None
-    """Who talks to whom, as of the last look at it, by service; with true by task. ``None`` if nobody has looked."""
+    """Returns the latest traffic sample by service, or by task if passed true; ``None`` if there is none yet."""
     last_logs: Mapping[str, LastLogLines] = field(default_factory=dict)
-    """Ends of the logs of failed tasks, by task ID, as far as they were read."""
+    """Last log lines of failed tasks, by task ID, as far as fetched."""
     commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
-    """Equivalent commands that were read from the engine, without secrets, each with a note on what it lacks."""
+    """Equivalent commands built from the engine's data, without secrets, each with a note on what it omits."""
 
     def hint(self, key: str) -> str:
-        """A key as it is now."""
+        """Returns the key to display, after remapping."""
         return self.keys.get(key, key)
 
 
@@ -74,37 +74,37 @@ class Column(Struct, Generic[R], frozen=True):
     title: str
     width: int
     cell: Callable[[R, RenderContext], Line | str]
-    """Text of any length: the table cuts it."""
+    """May return text of any length; the table truncates it."""
     sort: Callable[[R, RenderContext], SortKey] | None = None
     align: Align = "l"
     cut: Cut = "r"
     keep: bool = False
-    """Never dropped for lack of room (``*`` in the design)."""
+    """Never dropped for lack of space."""
     drop: int = 99
-    """Order of dropping: 1 goes first."""
+    """Order in which columns are dropped; 1 goes first."""
     wide: bool = False
     """Only with wide columns on (``^w``, or from 200 columns)."""
     sort_key: str = ""
-    """Letter that sorts by it, with shift, e.g. ``"N"``."""
+    """The letter that sorts by this column when typed with Shift, e.g. ``"N"``."""
     descending: bool = False
     """True if it sorts from high to low at first (ages, counts)."""
     narrow: int | None = None
     """Width at fewer than 120 columns, where it differs."""
     group: str = ""
-    """Columns of one group are shown first, wide ones too, while the list is sorted by one of them."""
+    """While the table is sorted by a column of this group, all of the group's columns take priority, even wide ones."""
 
 
 class Detail(Struct, frozen=True):
-    """Content of the detail pane for a row: a description in words, not JSON."""
+    """Content of the detail pane for a row: a readable description, not JSON."""
 
     title: str
     lines: tuple[Line, ...]
     compact: tuple[Line, ...] = ()
-    """At most six rows for 80x24; empty takes the head of ``lines``."""
+    """At most six rows for 80x24; if empty, the first rows of ``lines`` are used."""
     command: str = ""
-    """The ``docker …`` line that makes or shows the same; ``c`` copies it."""
+    """The equivalent ``docker`` command; ``c`` copies it."""
     recreates: Key | None = None
-    """Set where ``command`` recreates this object, and has to be read from the engine first."""
+    """Set if ``command`` recreates this object and must first be built from the engine's data."""
 
 
 class TableSpec(Struct, Generic[R], frozen=True):
@@ -114,60 +114,69 @@ class TableSpec(Struct, Generic[R], frozen=True):
     """View id: ``services``."""
     title: str
     kind: Kind | None
-    """Kind of its rows where they are objects of the snapshot; decides which actions apply."""
+    """The kind of its rows, if they are snapshot objects; determines which actions apply."""
     rows: Callable[[Snapshot, Location], Iterable[R]]
-    """All rows in the place's scope, in any order."""
+    """Returns all rows in the location's scope, in any order."""
     columns: tuple[Column[R], ...]
     key: Callable[[R], Key] = attrgetter("key")
     subject: Callable[[R], Key | None] | None = None
-    """The object that a row is about, where its key is not that object's: one object may have many rows (events,
-    ports, findings). What actions act on; ``None`` acts on nothing. Default: the key."""
+    """Returns the object that actions on a row apply to, or ``None`` for none. Default: the row's key.
+
+    Needed where one object has many rows (events, ports, findings).
+    """
     row: Callable[[Snapshot, Location, Key], R | None] | None = None
-    """Projects a row again; ``None`` if it is not in scope any more. Lets a change of one object touch one row.
-    Where it is ``None`` the whole table is projected again."""
+    """Rebuilds a single row, returning ``None`` if it is out of scope.
+
+    If unset, any change rebuilds the whole table.
+    """
     affected: Callable[[Snapshot, Location, Changes], Iterable[Key] | None] | None = None
     """Keys of the rows that a change touches, or ``None`` for all. Default: the changed keys of ``kind``."""
     depends: frozenset[Kind] = frozenset()
-    """Kinds that rows are made of beside ``kind``: filters look at rows again, and the whole table is projected anew,
-    unless ``affected`` says better."""
+    """Other kinds that rows are built from; a change of one rebuilds the table, unless ``affected`` narrows it."""
     order: tuple[str, ...] = ()
-    """Ids of the columns of its own order."""
+    """Column IDs of the default sort order."""
     group: Callable[[R, RenderContext], str | tuple[int, str]] | None = None
-    """Heading a row stands under; groups come in the order of their text, empty first, or of the number before it."""
+    """Returns a row's group heading. Groups sort by their text, empty first, or by the accompanying number."""
     under: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Further rows below a row (errors in full), given the width in cells."""
     expanded: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
-    """Where it is set, a pane narrower than 100 cells opens the row under the cursor only: these are the rows below
-    it, and all others have none."""
+    """If set, panes narrower than 100 cells expand only the selected row, using these lines instead of ``under``."""
     style: Callable[[R, RenderContext], str] | None = None
     """A style for the whole row (past rows ``faint``), or empty."""
     filters: Mapping[str, Callable[[R, RenderContext], str]] = msgspec.field(default_factory=dict)
     """Named fields of the filter language (``state=``, ``label=``, ``node=``)."""
     measures: Mapping[str, Callable[[R, RenderContext], float]] = msgspec.field(default_factory=dict)
-    """Named fields that the filter compares with numbers (``cpu>50%``), beside the columns that count."""
+    """Numeric filter fields (``cpu>50%``), in addition to the count columns."""
     haystack: Callable[[R, RenderContext], str] | None = None
     """Text searched by a bare word in the filter, one field per line; default: the texts of all columns."""
     fault: Callable[[R, RenderContext], bool] = lambda _, __: False
     """True for rows with a problem (faults only, ``F2``); by default none."""
     record: Callable[[R, RenderContext], Record] | None = None
-    """A row as JSON, for scripts: their fields are in ``docs/headless.md``, and keep names, order and types."""
+    """Returns a row as JSON for scripts.
+
+    The fields are documented in ``docs/headless.md``; their names, order and types are stable.
+    """
     printed: str = ""
-    """Columns of the plain table for scripts: fields of the record, or what ``tui.headless.columns`` makes of it;
-    ``+`` marks those of ``--wide``."""
+    """Columns of the headless table: record fields, or those derived by ``tui.headless.columns``.
+
+    ``+`` marks columns shown only with ``--wide``.
+    """
     detail: Callable[[R, RenderContext, int], Detail] | None = None
     """Its detail at a width in cells."""
     note: Callable[[RenderContext, Location], str] | None = None
     """Text beside the count in the title: ``70 on 6 of 8 nodes``."""
     footer: Callable[[RenderContext, Location, int], Sequence[Line]] | None = None
-    """Rows pinned below the list (nodes that were not asked, legends), given the width in cells."""
+    """Returns rows pinned below the table (unconnected nodes, legends), given the width in cells."""
     empty: tuple[str, str] = ("Empty.", "")
-    """Shown without rows: a bold sentence, and a hint how to get some."""
+    """The empty state: a bold title and a hint."""
     empty_override: Callable[[RenderContext], tuple[str, str] | None] | None = None
-    """The same where it depends on what is known; ``None`` is as ever."""
+    """Returns a context-dependent empty state, or ``None`` to use ``empty``."""
     needs: frozenset[Kind] = frozenset()
-    """Kinds that must have been listed before it can say that it is empty; fed to ``Cluster.watch``."""
+    """Kinds that must be loaded before the table counts as empty; passed to ``Cluster.watch``."""
     follows: bool = False
-    """Whether the cursor stays on the first row (the newest, the worst) as long as nobody has moved it; in other
-    lists it does so until all that they are made of was listed once."""
+    """Whether the cursor stays on the first row (newest, worst) until the user moves it.
+
+    In other tables it does so only until their data has loaded.
+    """
     live: bool = True
-    """Whether rows show ages, so that visible cells are looked at again as time passes."""
+    """Whether rows show ages, so that visible cells must be refreshed as time passes."""

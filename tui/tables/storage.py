@@ -52,7 +52,7 @@ def _used(item: _Any, ctx: RenderContext) -> str:
 
 
 def _users(item: _Any, ctx: RenderContext) -> Record:
-    """The part of its JSON on what uses it; containers of the services are left out."""
+    """Returns the JSON fields for the object's users, omitting containers that belong to those services."""
     users = relations(ctx.snapshot).users(item.key)
     names = user_names(item.key, ctx.snapshot)
     count = len(users.services)
@@ -124,7 +124,7 @@ def _per_node_table(
     printed: str,
     empty_hint: str,
 ) -> TableSpec[_N]:
-    """Builds the lists of volumes and images, which each node has its own of."""
+    """Builds the table of volumes or images, which are local to each node."""
     users = frozenset({Kind.SERVICE, Kind.CONTAINER})
 
     def in_scope(item: _N | None, location: Location) -> bool:
@@ -216,7 +216,7 @@ IMAGES: TableSpec[Image] = _per_node_table(
 
 
 def _swarm_table(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]]) -> TableSpec[_S]:
-    """Builds the lists of configs and secrets, which the managers hold."""
+    """Builds the table of configs or secrets, which the managers store."""
     users = frozenset({Kind.SERVICE})
 
     def in_scope(item: _S | None, snapshot: Snapshot, location: Location) -> bool:

@@ -27,36 +27,35 @@ from tui.text.ago import stamp
 from tui.text.fit import width, wrap
 from tui.text.span import Line
 
-#: An error up to this length stands in the ERROR column; longer ones get rows of their own below.
+#: Errors up to this length go in the ERROR column; longer ones get their own rows below.
 MAX_INLINE_ERROR = 23
 
 
 class TaskRow(Value, frozen=True, kw_only=True):
-    """Task with its error, and its place among the tasks of its service."""
+    """A task with its error and whether it is current."""
 
     task: Task
     name: str
     """``shop_worker.3``."""
     past: bool
-    """Whether another task has its slot now, or none is meant to."""
+    """Whether the task was replaced in its slot, or the slot is no longer needed."""
     error: str = ""
-    """The error to be told in full: its own, or of a task that is being started again that of the one before."""
+    """The error to show in full: the task's own, or its predecessor's while it is restarting."""
     same_error_as: str = ""
-    """Where the same error is told already (``slot 3``); then it is not told again."""
+    """The row that already shows the same error (``slot 3``), so that it is not repeated."""
 
     @property
     def key(self) -> Key:
-        """The task's."""
         return self.task.key
 
 
-#: Of one task: whether it is past, its error, and where that is told already.
+#: By task ID: whether it is a past task, its error, and the row that already shows that error.
 _TaskStatuses = dict[str, tuple[bool, str, str]]
 _CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Compares the tasks of a service; cached while none of them changes."""
+    """Classifies the tasks of a service; cached until one of them changes."""
     tasks = relations(snapshot).tasks_of(service_id)
     cached = _CACHE.get(service_id)
     if cached is not None and cached[0] is tasks:
@@ -93,7 +92,7 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
 
 
 def _current_task(mates: Sequence[Task]) -> Task | None:
-    """The task that has a slot now; ``None`` where nothing is meant to run in it and none failed there."""
+    """Returns a slot's current task, or ``None`` if nothing should run in it and nothing failed there."""
     desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
     newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
     return newest if desired or newest.failed or newest.state == "complete" else None
@@ -146,8 +145,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> TaskRow | None:
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Changed tasks with the others of their service: which of them is past, and whose error was told, may be
-    another now. A service or node touches all (names, restart delays)."""
+    """Returns changed tasks and their siblings, since which are past and which shows an error may have changed.
+
+    A service change affects all of its tasks, a node change all rows (names, restart delays).
+    """
     keys: set[Key] = set()
     for key in changes.keys:
         if key.kind is Kind.TASK:
@@ -187,7 +188,7 @@ def _slot(row: TaskRow, ctx: RenderContext) -> str:
 
 
 def _slot_sort(row: TaskRow, ctx: RenderContext) -> tuple[float, str]:
-    # Groups are sorted apart: past tasks newest first, present ones by slot.
+    # Each group has its own order: past tasks newest first, current ones by slot.
     if row.past:
         return (-state_time(row.task), row.task.id)
     return (float(row.task.slot), ctx.snapshot.node_name(row.task.node_id))
@@ -233,8 +234,11 @@ def _stack(row: TaskRow, ctx: RenderContext) -> str:
 
 
 def _record(row: TaskRow, ctx: RenderContext) -> Record:
-    """JSON of a task. ``past`` tells that it was replaced or is no longer wanted; ``last_error`` is its own error, or
-    that of the task it replaces."""
+    """Returns a task as JSON.
+
+    ``past`` means that it was replaced or is no longer desired; ``last_error`` is its own error or that of the task it
+    replaces.
+    """
     t = row.task
     service = ctx.snapshot.services.get(t.service_id)
     return {

@@ -28,13 +28,12 @@ _GRAPH = 10
 
 
 class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
-    """Container that only its task tells of: its node's engine does not answer us, its machine does."""
+    """A container known only from its task: the node is reachable, but its engine is not."""
 
     task: Task
 
     @property
     def key(self) -> Key:
-        """The task's."""
         return self.task.key
 
 
@@ -63,7 +62,7 @@ def _detail(row: ContainerRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _cpu_history(row: ContainerRow, ctx: RenderContext) -> Line:
-    """All rows have one scale: a whole core, or more where one takes more."""
+    """Draws recent CPU usage, scaled to one core unless the container uses more."""
     past = [one.cpu for one in ctx.history(row.container.id[:ID_LENGTH])]
     return histogram(past, _GRAPH, top=max(100.0, *past[-_GRAPH:], 0.0))[0]
 
@@ -97,8 +96,10 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-    """The nodes that are not read, each with its reason; what reading takes; then the others, those with the least room
-    first: CPU, memory and free disk."""
+    """Lists nodes without metrics and why, the sampling cost, then each node's CPU, memory and free disk.
+
+    Nodes that are short of resources come first.
+    """
     snapshot = ctx.snapshot
     unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]
     for id in sorted(monitored_nodes(snapshot), key=snapshot.node_name):
@@ -119,7 +120,7 @@ def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]
 
 
 def _note(ctx: RenderContext, location: Location) -> str:
-    """``on 2 of 3 nodes``: those that are read."""
+    """Returns ``on 2 of 3 nodes``, counting those with metrics."""
     nodes = ctx.snapshot.nodes
     return f"on {sum(one.at > 0 for one in ctx.snapshot.load.values())} of {len(nodes)} nodes" if nodes else ""
 

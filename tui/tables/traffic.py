@@ -1,4 +1,4 @@
-"""Who calls an object, whom it calls, what it listens on; without an object, all pairs that talk."""
+"""The traffic table: an object's inbound and outbound connections and listening ports, or all pairs in the swarm."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from tui.text.fit import wrap_line
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
-    # Loaded when somebody looks at traffic, not at every start.
+    # Imported on first use, to keep startup fast.
     from tui.details.traffic import TrafficRow
 
-#: Cells from which on there may be several rows about what is missing.
+#: Minimum width for showing several rows about missing data.
 _WIDE_FOOTER = 100
 
 
@@ -45,7 +45,7 @@ def _detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
-    """What is missing, and why; one row where there is little room."""
+    """Explains what data is missing and why; shortened in narrow panes."""
     traffic = ctx.traffic(False)
     if traffic is None:
         return ()
@@ -80,7 +80,7 @@ def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | No
 
 
 def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
-    """The list of one session. ``pairs`` has columns for both sides; else one has that for the other side."""
+    """Builds the table for a session. With ``pairs`` it has a column for each end, otherwise one for the peer."""
     first: tuple[Column[TrafficRow], ...] = (
         Column("caller", "WHO", 24, _peer, lambda r, m: r.names[2], cut="m", keep=True, sort_key="N", narrow=22),
     )
@@ -151,5 +151,5 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
     )
 
 
-#: The list without a session: its columns, for keys and help.
+#: The table without a session, for key bindings and help.
 TRAFFIC: TableSpec[TrafficRow] = traffic_table(lambda _, __: (), pairs=True)

@@ -1,5 +1,4 @@
-"""What belongs together, as a tree: stacks with their services, and these with tasks, networks, configs, secrets and
-volumes. States are those of the lists of each kind."""
+"""The object tree: stacks, their services, and each service's tasks, networks, configs, secrets and volumes."""
 
 from __future__ import annotations
 
@@ -30,13 +29,13 @@ _KINDS = frozenset(
 
 
 class TreeRow(Value, frozen=True, kw_only=True):
-    """An object at its place in the tree; one may have several."""
+    """An object at one position in the tree; it may appear at several."""
 
     key: Key
     """Key of the row, not of the object."""
     object_key: Key
     position: tuple[int, ...]
-    """Its number among those beside it, behind that of all above it."""
+    """The index among siblings at each level, from the root down."""
 
 
 def _children(key: Key, snapshot: Snapshot) -> Iterable[Key]:
@@ -81,7 +80,7 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterator[TreeRow]:
 
 
 def _state(row: TreeRow, ctx: RenderContext) -> Line | str:
-    """The state that the list of its kind shows."""
+    """Returns the state cell from the table of the object's kind."""
     from tui.tables.registry import TABLES
 
     table = TABLES[f"{row.object_key.kind.value}s"]

@@ -1,4 +1,4 @@
-"""Rows for nodes that are not connected, below lists of what each node has its own of."""
+"""Footer rows for unconnected nodes, shown below the tables of per-node objects."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from tui.text.ago import plural
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line
 
-#: Rows at most: of hundreds of nodes without SSH the first say enough. A list of few lines has no place for more
-#: than three (``Listing``), and the last of them must be the one that counts the others.
+#: Maximum number of rows, since hundreds of nodes may lack SSH. A short table has room for only three (``Listing``),
+#: and the last of them must be the one that counts the rest.
 MAX_ROWS = 4
 _MAX_ROWS_NARROW = 3
 _NARROW = 100
 
 
 def coverage_note(ctx: RenderContext, location: Location) -> str:
-    """``on 6 of 8 nodes``; empty where there is one node, or the list is of one node."""
+    """Returns ``on 6 of 8 nodes``; empty if there is only one node or the table is scoped to one."""
     snapshot = ctx.snapshot
     if len(snapshot.nodes) < 2 or (location.scope and location.scope[-1].kind is Kind.NODE):
         return ""
@@ -30,13 +30,15 @@ def coverage_note(ctx: RenderContext, location: Location) -> str:
 
 
 def stale_style(node_id: str, ctx: RenderContext) -> str:
-    """Dims rows of nodes that no longer answer."""
+    """Dims the rows of nodes that no longer respond."""
     return "faint" if is_stale(node_id, ctx) else ""
 
 
 def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:
-    """The nodes that could not be asked, each with its reason, and the key that helps at the end of its row: those that
-    wait for an answer first, then the worst; in a scope those that it may concern."""
+    """Lists the unconnected nodes in scope, each with its reason and a key hint.
+
+    Nodes that are waiting on a prompt come first, then the worst.
+    """
     snapshot = ctx.snapshot
     rows: list[tuple[int, str, tuple[Line, Line]]] = []
     never: list[str] = []
@@ -86,7 +88,7 @@ def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> str:
 
 
 def _fitted(why: Line, key: Line, cells: int) -> Line:
-    """The reason gives way to the key."""
+    """Truncates the reason to leave room for the key hint."""
     room = cells - line_width(key) - (3 if key else 0)
     if room < 20 or not key:
         return cut_line(why, cells)

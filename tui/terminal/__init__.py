@@ -1,1 +1,1 @@
-"""The real terminal: lending it to a shell and taking it back."""
+"""Low-level terminal handling: input, output, and handing the terminal to a shell and back."""

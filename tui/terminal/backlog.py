@@ -1,8 +1,8 @@
-"""Output that is still on its way through the SSH connection of this terminal.
+"""Measures output still in flight on this terminal's SSH connection.
 
-sshd takes 2 MB before a write blocks, which are minutes of a slow link. Linux tells anybody how much of a TCP
-connection is not acknowledged yet (``sock_diag(7)``). The terminal itself is not asked: its answer could arrive after
-the program has ended, or in a shell.
+sshd buffers 2 MB before a write blocks, which is minutes on a slow link. Linux lets any user read how much of a TCP
+connection is unacknowledged (``sock_diag(7)``). The terminal itself is not queried: its reply could arrive after the
+program has exited, or in a shell.
 """
 
 from __future__ import annotations
@@ -12,16 +12,18 @@ import socket
 import struct
 from collections.abc import Callable, Mapping
 
-#: Bytes that may be on their way when another frame is sent: a second of 64 kbit/s.
+#: Maximum bytes in flight when another frame is sent: one second at 64 kbit/s.
 MAX_BYTES = 8_000
 _NETLINK_SOCK_DIAG, _BY_FAMILY, _TCP_INFO = 4, 20, 2
-#: Offsets in the answer: ``idiag_wqueue``, and the first attribute; in ``tcp_info``: ``tcpi_bytes_acked``.
+#: Offsets of ``idiag_wqueue`` and the first attribute in the response, and of ``tcpi_bytes_acked`` in ``tcp_info``.
 _WAITING_AT, _ATTRIBUTES_AT, _ARRIVED_AT = 76, 88, 120
 
 
 def tcp_progress(connection: str) -> tuple[int, int]:
-    """Returns the bytes that have arrived and those that wait, of a connection as ``SSH_CONNECTION`` names it; zeros
-    where the kernel does not tell."""
+    """Returns the acknowledged and the queued bytes of a connection given in ``SSH_CONNECTION`` format.
+
+    Returns zeros if the kernel does not report them.
+    """
     try:
         peer, peer_port, own, own_port = connection.split()
         family = socket.AF_INET6 if ":" in own else socket.AF_INET
@@ -41,8 +43,10 @@ def tcp_progress(connection: str) -> tuple[int, int]:
 
 
 def ssh_connection(environ: Mapping[str, str], descriptor: int) -> str:
-    """Returns the connection of a terminal that sshd made, else nothing: in tmux the variable may name an earlier
-    connection, which hangs."""
+    """Returns ``SSH_CONNECTION`` if sshd created this terminal, otherwise an empty string.
+
+    Inside tmux, the variable may refer to an earlier connection that has stalled.
+    """
     try:
         return environ.get("SSH_CONNECTION", "") if environ.get("SSH_TTY") == os.ttyname(descriptor) else ""
     except OSError:
@@ -50,22 +54,25 @@ def ssh_connection(environ: Mapping[str, str], descriptor: int) -> str:
 
 
 class Backlog:
-    """Counts what is written. The kernel is asked only after ``MOST_BYTES`` bytes."""
+    """Counts the bytes written, and queries the kernel only after ``MAX_BYTES``."""
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
         """``progress``: see :func:`tcp_progress`."""
         self._progress = progress
         self._undelivered = 0
-        """Bytes that may still be on their way."""
+        """Bytes that may still be in flight."""
         self._end = 0
-        """End of them in the connection, while they are waited for. What another session on it sends later (a copy
-        over the same ``ControlMaster``) is not waited for."""
+        """Stream offset at which those bytes end, while waiting for them.
+
+        Later data from another session on the connection, such as a copy over the same ``ControlMaster``, is not waited
+        for.
+        """
 
     def add(self, size: int) -> None:
         self._undelivered += size
 
     def is_long(self) -> bool:
-        """Tells whether the next frame should wait."""
+        """Returns whether the next frame should wait."""
         if self._undelivered > MAX_BYTES:
             arrived, waiting = self._progress()
             self._end = self._end or arrived + waiting

@@ -1,4 +1,4 @@
-"""Cells of a terminal's row, read from text with styles as Textual writes it."""
+"""Cells of a terminal row, parsed from the styled text that Textual writes."""
 
 from __future__ import annotations
 
@@ -10,29 +10,29 @@ from tui.terminal.sgr import blank_style
 from tui.text import fit
 
 _STYLE = re.compile(r"\x1b\[([0-9;]*)m")
-#: Characters that every terminal draws one cell wide. Any other may be wider or narrower on the screen than thought,
-#: and then what stands behind it is elsewhere.
+#: Characters that every terminal draws one cell wide. Any other may be wider or narrower than expected, which shifts
+#: the rest of the row.
 _SIMPLE = re.compile(
     r"[\x20-\x7e\xa1-\xac\xae-\xff\u2010-\u2027\u2039\u203a\u2190-\u22ff\u2423\u2500-\u25ff\u2605\u2713-\u2718\ufffd]*"
 )
 _WORDS = re.compile(r" +|[^ ]+")
-#: Texts whose cells are kept; a screen needs some hundred.
+#: Size of the parsed-text cache; a screen needs a few hundred entries.
 _CACHE_SIZE = 256
-#: Cells that are alike between two that differ, and are sent all the same: a move is no shorter.
+#: Up to this many unchanged cells between two changes are resent, since a cursor move is no shorter.
 GAP = 4
-#: Character and mark of a cell of which nothing is known; no character that is sent.
+#: Character and mark of a cell with unknown content. Never sent.
 UNKNOWN = "\0"
 _KNOWN = re.compile(f"[^{UNKNOWN}]+")
 
 
 class Cells(NamedTuple):
-    """Characters, and in a string of the same length the mark of each one's style."""
+    """Characters, and a parallel string with each one's style mark."""
 
     text: str = ""
     marks: str = ""
 
     def part(self, start: int, end: int) -> Cells:
-        """Returns the cells [start, end), with unknown ones where there are too few."""
+        """Returns the cells [start, end), padded with unknown cells."""
         return Cells(
             self.text[start:end].ljust(end - start, UNKNOWN), self.marks[start:end].ljust(end - start, UNKNOWN)
         )
@@ -44,8 +44,10 @@ class Cells(NamedTuple):
 
 
 class Styles:
-    """Gives each style one character as its mark, and reads text into cells. A blank has the mark of what is seen of
-    its style, mostly the background alone."""
+    """Assigns each style a one-character mark, and parses text into cells.
+
+    A blank gets the mark of the visible part of its style, usually just the background.
+    """
 
     def __init__(self) -> None:
         self.of: dict[str, str] = {}
@@ -61,15 +63,15 @@ class Styles:
         return mark
 
     def blank(self, mark: str) -> str:
-        """Returns the mark that blanks have in the style of a mark."""
+        """Returns the mark of a blank in the style of ``mark``."""
         return self.mark(blank_style(self.of[mark]))
 
     def cells(self, text: str) -> Cells | None:
-        """Reads a text; ``None`` where it has more than styles and simple characters."""
+        """Parses text. Returns ``None`` if it contains anything but styles and single-width characters."""
         if text in self._texts:
             return self._texts[text]
         if len(self._texts) >= _CACHE_SIZE:
-            # Dicts keep their order: the older half goes.
+            # Dicts keep insertion order, so this evicts the older half.
             for old in list(self._texts)[: _CACHE_SIZE // 2]:
                 del self._texts[old]
         pieces = _STYLE.split(text)
@@ -88,13 +90,15 @@ class Styles:
 
 
 def width(text: str) -> int:
-    """Returns the cells that Textual takes a text with styles to have."""
+    """Returns the width that Textual assumes for styled text."""
     return fit.width(_STYLE.sub("", text))
 
 
 def differing(old: Cells, new: Cells) -> Iterator[tuple[int, Cells]]:
-    """Yields start and cells of each run of whole words in which known cells of ``new`` differ from ``old``; near ones
-    are one. Whole words, since whoever reads along (a recording, a screen reader) reads words."""
+    """Yields (start, cells) for each run in which the known cells of ``new`` differ from ``old``.
+
+    Nearby runs are merged. Runs cover whole words, for the sake of recordings and screen readers.
+    """
     if old == new:
         return
     for known in _KNOWN.finditer(new.text):

@@ -1,7 +1,7 @@
-"""Text on its way to the clipboard of whoever sits at the terminal, through tmux and GNU screen.
+"""Copies text to the user's clipboard, also through tmux and GNU screen.
 
-OSC 52 goes through SSH to the terminal. tmux keeps it from there unless ``set-clipboard`` is ``on`` (by default it is
-``external``), but takes text from its own command and passes that on; GNU screen passes on what is in a DCS.
+OSC 52 reaches the terminal through SSH. tmux blocks it unless ``set-clipboard`` is ``on`` (the default is
+``external``), but forwards text given to its own command. GNU screen forwards the content of a DCS.
 """
 
 from __future__ import annotations
@@ -10,22 +10,22 @@ import asyncio
 import base64
 from collections.abc import Mapping
 
-#: Characters of a DCS that GNU screen takes whole.
+#: Maximum length of a DCS that GNU screen accepts.
 _MAX_DCS = 500
 #: Seconds to wait for tmux.
 _TMUX_TIMEOUT = 3.0
 
 
 def wrapped(text: str, environ: Mapping[str, str]) -> str:
-    """Wraps OSC 52 for the tmux or screen around us; empty where there is none."""
+    """Returns OSC 52 wrapped for the enclosing tmux or screen; empty if there is none."""
     return passthrough(f"\x1b]52;c;{base64.b64encode(text.encode()).decode()}\a", environ)
 
 
 def passthrough(code: str, environ: Mapping[str, str]) -> str:
-    """Wraps a sequence so that the tmux or screen around us hands it to the terminal; empty where there is none."""
+    """Wraps a sequence so that the enclosing tmux or screen forwards it to the terminal; empty if there is none."""
     term = environ.get("TERM", "")
     if environ.get("TMUX") or term.startswith("tmux"):
-        # Passed on by tmux before 3.3, and with ``allow-passthrough on``.
+        # Forwarded by tmux before 3.3, and with ``allow-passthrough on``.
         return "\x1bPtmux;" + code.replace("\x1b", "\x1b\x1b") + "\x1b\\"
     if environ.get("STY") or term.startswith("screen"):
         return "".join(f"\x1bP{code[at : at + _MAX_DCS]}\x1b\\" for at in range(0, len(code), _MAX_DCS))
@@ -33,7 +33,7 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Hands a text to the tmux that we are in, and says how far it came."""
+    """Passes text to the enclosing tmux, if any, and returns a message on how far it got."""
     name = what or "it"
     if environ.get("TMUX"):
         if await _tmux(text, "load-buffer", "-w", "-") is None:
@@ -43,7 +43,7 @@ async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> s
             return f"copied {name} to tmux alone: its prefix, then ] pastes"
         term = client[0]
     else:
-        # On another machine, or under sudo, there is nothing but the name of the terminal.
+        # On another machine or under sudo, only the terminal's name is available.
         term = "" if environ.get("STY") else environ.get("TERM", "")
     if term.startswith(("tmux", "screen")):
         return f"sent {name}; a tmux outside passes it on with set-clipboard on"

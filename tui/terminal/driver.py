@@ -1,9 +1,9 @@
-"""A driver that falls silent while the terminal is lent to a shell, and that no terminal can bring down.
+"""Driver that drops output while a shell has the terminal, and survives a broken or closed terminal.
 
-Textual's own keeps a queue of 30 writes to a thread that is stopped during ``App.suspend``: the next frames
-would fill it and then block the event loop for ever, and event streams, which go on meanwhile, do cause frames.
-The same happens where that thread dies because the terminal is gone. Its input thread ends the app with a
-traceback at the first byte that is not UTF-8, and a signal ends the program with the terminal left as it is.
+Textual's driver queues up to 30 writes for a thread that is stopped during ``App.suspend``. Event streams keep causing
+frames, which would fill the queue and block the event loop forever; the same happens if that thread dies because the
+terminal has closed. Textual's input thread also crashes the app on the first byte that is not UTF-8, and a signal exits
+without restoring the terminal.
 """
 
 from __future__ import annotations
@@ -33,15 +33,18 @@ if TYPE_CHECKING:
     from textual.app import App
 
 _log = logging.getLogger(__name__)
-#: Signals that end the program; its exit code is 128 and the number, as in shells.
+#: Signals that terminate the program. The exit code is 128 plus the signal number, as in shells.
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
-#: Seconds of silence after which an escape byte is the key, and the longest wait for input.
+#: Seconds without input after which a lone ESC byte is the escape key, and the longest wait for input.
 _ESCAPE_DELAY, _LONGEST_WAIT = 0.04, 1.0
 
 
 class _TerminalWriter:
-    """Standard output as what Textual's writer takes: UTF-8 whatever the locale says (a terminal that is not gets
-    ASCII only), and never an error: where the terminal is gone, that is told and the rest is dropped."""
+    """Standard output as a file for Textual's writer.
+
+    Always writes UTF-8, whatever the locale (other terminals are sent only ASCII). Never raises: if the terminal has
+    closed, it calls ``on_closed`` and drops further output.
+    """
 
     def __init__(self, descriptor: int, on_closed: Callable[[], None]) -> None:
         self._descriptor = descriptor
@@ -68,8 +71,8 @@ class _TerminalWriter:
                 try:
                     view = view[os.write(self._descriptor, view) :]
                 except BlockingIOError:
-                    # Somebody who has the same terminal has set it to that. Nothing may be left out: what was sent
-                    # counts as seen, and is not sent again.
+                    # Another process on this terminal made it non-blocking. Nothing may be dropped: output counts as
+                    # displayed and is not sent again.
                     select.select([], [self._descriptor], [])
         except OSError:
             self._dead = True
@@ -77,12 +80,14 @@ class _TerminalWriter:
 
 
 class HandoverDriver(LinuxDriver):
-    """``LinuxDriver`` that drops output between ``suspend_application_mode`` and ``resume_application_mode``, takes
-    any byte as input, and ends the app with order when the terminal is gone or a signal asks for it."""
+    """``LinuxDriver`` that drops output while suspended and accepts any byte as input.
+
+    Shuts the app down cleanly on a signal, or when the terminal closes.
+    """
 
     _handed_over = False
     _handing_over = False
-    """Whether the terminal is just being given away."""
+    """Whether the handover is in progress."""
     _finishing: asyncio.Task[None] | None = None
 
     def __init__(
@@ -92,30 +97,33 @@ class HandoverDriver(LinuxDriver):
         self._loop = asyncio.get_running_loop()
         self.keyboard = Keyboard(self.fileno)
         self._stop, self._stopped = socket.socketpair()
-        """A byte from one to the other ends the input thread at once."""
-        # Not standard error: that may well be sent to a file.
+        """Writing a byte to this pair stops the input thread immediately."""
+        # Not stderr, which may be redirected to a file.
         self._file = cast("TextIOWrapper[Any]", _TerminalWriter(1, self._on_terminal_closed))
 
     def write(self, data: str) -> None:
-        """Writes, or drops what would spoil the shell's screen; all is painted anew on return."""
+        """Writes, or drops output that would corrupt the shell's screen. Everything is repainted on return."""
         if not self._handed_over:
             super().write(data)
 
     def flush(self) -> None:
-        """Nothing to do: the writer thread flushes; while lent there is no such thread."""
+        """Does nothing: the writer thread flushes, and there is none during a handover."""
 
     def start_application_mode(self) -> None:
-        """Takes the terminal; from now on a signal ends the app with order."""
+        """Takes over the terminal and installs signal handlers for a clean shutdown."""
         super().start_application_mode()  # type: ignore[no-untyped-call]
         for number in SIGNALS:
-            # A signal that is ignored, as by nohup, stays so.
+            # An ignored signal, as under nohup, stays ignored.
             if signal.getsignal(number) is not signal.SIG_IGN:
                 with contextlib.suppress(RuntimeError, ValueError):
                     self._loop.add_signal_handler(number, self._shut_down, 128 + number)
 
     def disable_input(self) -> None:
-        """Ends reading. At the end of the program nothing that it asked the terminal may reach the shell behind it;
-        what is typed while the terminal is lent is for whoever gets it."""
+        """Stops reading input.
+
+        At exit, replies to terminal queries must not leak into the parent shell. In a handover, pending input is left
+        for the program that gets the terminal.
+        """
         self._stop.send(b".")
         if self._handing_over:
             self._disable_mouse_support()
@@ -126,7 +134,7 @@ class HandoverDriver(LinuxDriver):
         self._stopped.recv(1)
 
     def suspend_application_mode(self) -> None:
-        """Gives the terminal away."""
+        """Hands over the terminal."""
         self._handing_over = True
         try:
             super().suspend_application_mode()
@@ -135,12 +143,14 @@ class HandoverDriver(LinuxDriver):
         self._handed_over = True
 
     def resume_application_mode(self) -> None:
-        """Takes it back, and has all painted anew. Where it was never given away, as when the program was stopped
-        by a signal that cannot be caught, there is nothing else to do. In the background it cannot be taken: the
-        program stops again, as others do, until it is brought to the front."""
+        """Takes the terminal back and repaints everything.
+
+        If it was never handed over, as after an uncatchable stop signal, only repaints. In the background, the process
+        stops again until it is brought to the foreground.
+        """
         if self._handed_over:
             self._wait_for_foreground()
-        if self._handed_over:  # the signal that brings it to the front calls this as well, and may have done it by now
+        if self._handed_over:  # the SIGCONT handler also calls this, and may have done so by now
             self._handed_over = False
             super().resume_application_mode()
         with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
@@ -154,19 +164,19 @@ class HandoverDriver(LinuxDriver):
                 termios.tcdrain(self.fileno)
                 return
             except termios.error as error:
-                if error.args[0] != errno.EINTR:  # no terminal that gives jobs a turn
+                if error.args[0] != errno.EINTR:  # a terminal without job control
                     return
 
     def _repaint(self) -> None:
         self._app.refresh(layout=True)
 
     def run_input_thread(self) -> None:
-        """Reads keys until the terminal is given away or gone."""
+        """Reads keys until the terminal is handed over or closed."""
         parser, escapes = XTermParser(self._debug), Escapes()
         buffered, wait, ended = self.keyboard.buffered, _ESCAPE_DELAY, False
         while not ended:
             try:
-                # Input that has come by the end is read, too.
+                # Input that has already arrived when stopping is read too.
                 stopped = self._stopped.fileno()
                 ended = stopped in select.select([self.fileno, stopped], [], [], 0 if buffered else wait)[0]
                 text = buffered.popleft() if buffered else self.keyboard.read()
@@ -177,7 +187,7 @@ class HandoverDriver(LinuxDriver):
                 for piece in escapes.feed(text, now) if text else escapes.tick(now):
                     if isinstance(piece, Escape):
                         self.process_message(events.Key("escape", "\x1b"))
-                        wait = _ESCAPE_DELAY  # it is a key only now, and the next pause counts from here
+                        wait = _ESCAPE_DELAY  # it only now became a key, so the next pause counts from here
                         continue
                     for event in parser.feed(piece):
                         self.process_message(event)
@@ -187,24 +197,24 @@ class HandoverDriver(LinuxDriver):
                 self._on_terminal_closed()
                 return
             except Exception:
-                # A sequence that the parser cannot take: what follows is read afresh.
+                # The parser failed on a sequence: continue with a fresh one.
                 _log.exception("input that cannot be read")
                 parser, escapes = XTermParser(self._debug), Escapes()
 
     def input_paused(self) -> None:
-        """Hook, on the input thread: nothing was typed for ``_ESCAPE`` seconds or more."""
+        """Hook called on the input thread after ``_ESCAPE_DELAY`` seconds or more without input."""
 
     def _on_terminal_closed(self) -> None:
-        """From any thread: as if the program had been told so by a signal."""
+        """Shuts down as if on SIGHUP. Can be called from any thread."""
         with contextlib.suppress(RuntimeError):  # the loop may have been closed meanwhile
             self._loop.call_soon_threadsafe(self._shut_down, 128 + signal.SIGHUP)
 
     def _shut_down(self, code: int) -> None:
-        """Ends the app once no change of several steps is half done."""
+        """Exits the app once no multi-step change is partly applied."""
         from backends.change.run.shutdown import finish_changes, unfinished_titles
 
         if self._finishing is not None:
-            return  # a hang-up comes from the kernel, the shell and the dead terminal
+            return  # a hangup is reported by the kernel, the shell and the dead terminal
         if not unfinished_titles():
             self._app.exit(return_code=code)
             return

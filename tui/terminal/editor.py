@@ -1,4 +1,4 @@
-"""Opens the user's own editor, which has the terminal for that time. A secret is written to memory only, and wiped."""
+"""Runs the user's editor in the terminal. Secrets are written only to tmpfs, and wiped afterwards."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ _SECRET_OPTIONS: Mapping[str, tuple[str, ...]] = {
     "nano": ("--ignorercfiles",),
     "emacs": ("--eval", "(setq make-backup-files nil auto-save-default nil)"),
 }
-#: Seconds that an editor gets to end where the program ends before it.
+#: Seconds an editor gets to exit when the program terminates first.
 _TIMEOUT = 2.0
 
 
 class EditorError(Exception):
-    """There is no text from the editor; the sentence says why."""
+    """The editor produced no usable text; the message says why."""
 
 
 def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = False) -> tuple[str, ...]:
@@ -52,20 +52,22 @@ def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = Fa
     executable = shutil.which(folders.expand(args[0]))
     if executable is None:
         raise EditorError(f"{name} names {args[0]}, which is not installed.")
-    real = Path(executable).resolve().name.partition(".")[0]  # vi is mostly a link to vim.basic or vim.tiny
+    real = Path(executable).resolve().name.partition(".")[0]  # vi is usually a link to vim.basic or vim.tiny
     return (executable, *args[1:], *(_SECRET_OPTIONS.get(real, ()) if secret else ()))
 
 
 async def edit_file(app: DnetApp, path: Path, *, secret: bool = False) -> None:
-    """Lends the terminal to the editor until it ends. Raises ``EditorError``, also where the editor ended with an
-    error, as by ``:cq``: then the text is not meant to be used."""
+    """Runs the editor on a file until it exits.
+
+    Raises ``EditorError``, also on a non-zero exit (as from ``:cq``), which means that the text should be discarded.
+    """
     command = editor_command(secret=secret)
     if code := await run_in_terminal(app, *command, str(path)):
         raise EditorError(f"{Path(command[0]).name} ended with exit {code}, so its text was not taken.")
 
 
 async def run_in_terminal(app: DnetApp, *command: str) -> int:
-    """Lends the terminal to a program until it ends; its exit code. Raises ``EditorError`` where it does not start."""
+    """Runs a program in the terminal and returns its exit code. Raises ``EditorError`` if it cannot start."""
     name, code = Path(command[0]).name, 0
     failure: Exception | None = None
     app.pause()
@@ -75,11 +77,11 @@ async def run_in_terminal(app: DnetApp, *command: str) -> int:
                 code = await _run(*command)
                 discard_input()
             except Exception as error:
-                # Textual takes the terminal back only where nothing is raised in here.
+                # Textual restores the terminal only if this block does not raise.
                 failure = error
     except SuspendNotSupported:
         failure = OSError("this terminal cannot be lent")
-    # Not where it was cancelled: that is the end of the app, and there is nothing to draw on.
+    # Skipped on cancellation: the app is exiting and there is nothing to draw on.
     app.resume()
     if failure is not None:
         raise EditorError(f"{name} cannot be started: {failure}.") from failure
@@ -87,9 +89,11 @@ async def run_in_terminal(app: DnetApp, *command: str) -> int:
 
 
 async def edit_text(app: DnetApp, content: bytes, name: str, *, secret: bool = False) -> bytes:
-    """The content as it is after editing. ``name`` is that of the file, by which editors know its language. The file
-    is gone afterwards with all that the editor left beside it. Editors end each line: a secret of one line is given
-    without that. Raises ``EditorError``."""
+    """Returns ``content`` after editing. Raises ``EditorError``.
+
+    ``name`` is the file name, from which editors detect the language. The file and anything the editor left next to it
+    are removed afterwards. The trailing newline that editors add is stripped from a one-line secret.
+    """
     with _folder(secret=secret) as folder:
         path = folder / (re.sub(r"[^\w.-]+", "_", Path(name).name).lstrip(".-")[-100:] or "text")
         path.touch(0o600)
@@ -117,7 +121,7 @@ async def _run(*command: str) -> int:
 
 @contextlib.contextmanager
 def _without_interrupts() -> Iterator[None]:
-    """``ctrl+c`` is for the editor, and does not end the program behind it."""
+    """Ignores SIGINT, so that ``ctrl+c`` goes to the editor without terminating this program."""
     before = signal.signal(signal.SIGINT, lambda *_: None)
     try:
         yield
@@ -127,7 +131,7 @@ def _without_interrupts() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _folder(*, secret: bool) -> Iterator[Path]:
-    """A folder that only this user can enter; all in it is overwritten and removed at the end."""
+    """Creates a private temporary directory and removes it afterwards. For a secret, overwrites its files first."""
     folder = Path(tempfile.mkdtemp(prefix="dnet-tui-", dir=memory_folder() if secret else None))
     try:
         yield folder
@@ -140,7 +144,7 @@ def _folder(*, secret: bool) -> Iterator[Path]:
 
 
 def memory_folder(environ: Mapping[str, str] = os.environ, mounts: Path = Path("/proc/self/mounts")) -> str:
-    """Finds a folder that is kept in memory, never on a disk. Raises ``EditorError``."""
+    """Returns a writable directory on tmpfs. Raises ``EditorError`` if there is none."""
     try:
         fs_types = {fields[1]: fields[2] for fields in map(str.split, mounts.read_text("utf-8").splitlines())}
     except OSError:

@@ -1,7 +1,7 @@
-"""Lends the real terminal to an exec session: raw bytes both ways, window size following, one key to leave.
+"""Connects the real terminal to an exec session: raw bytes both ways, window size updates and a detach key.
 
-The event loop goes on all the while, and with it event streams and keepalives: input comes by a reader on the
-loop, output leaves through a thread of its own, since a slow or stopped (``^S``) terminal blocks a write.
+The event loop keeps running, and with it event streams and keepalives. Input is read on the loop; output is written by
+its own thread, since a slow or stopped (``^S``) terminal blocks writes.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from dataclasses import dataclass
 from backends.api import ExecSession
 from backends.errors import BackendError
 
-#: ``ctrl+]``, as telnet and others have it.
+#: The detach key ``ctrl+]``, as in telnet.
 DETACH_KEY = b"\x1d"
-#: Leave key, ctrl+c and ctrl+d; carriage return and line feed.
+#: Detach key, ctrl+c and ctrl+d; carriage return and line feed.
 _BACK, _ENTER = b"\x1d\x03\x04", b"\r\n"
 #: Bytes that end a command being typed.
 _ENDS = (b"\r", b"\n", b"\x03", b"\x04")
@@ -31,18 +31,18 @@ _INPUT_LIMIT = 65536
 
 @dataclass(frozen=True, slots=True)
 class HandoverEnd:
-    """End of a hand-over."""
+    """How a handover ended."""
 
     detached: bool = False
-    """Whether the person left by the leave key while the command still ran."""
+    """Whether the user detached while the command was still running."""
     problem: str = ""
     """Why the connection was lost, if it was."""
     typing: bool = False
-    """Whether it ended in the middle of something typed: the rest of that may still come."""
+    """Whether it ended in the middle of a typed line, the rest of which may still arrive."""
 
 
 class _Output:
-    """Writes to the terminal in a thread; ``put`` waits while more than a few chunks are due."""
+    """Writes to the terminal in a thread; ``put`` waits while more than a few chunks are pending."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -59,7 +59,7 @@ class _Output:
                 try:
                     view = view[os.write(self._descriptor, view) :]
                 except OSError:
-                    break  # the terminal is gone; the input side notices too
+                    break  # the terminal has closed; the input side notices too
             self._call_on_loop(self._room.release)
         self._call_on_loop(self._done.set)
 
@@ -72,7 +72,7 @@ class _Output:
         self._chunks.put(chunk)
 
     async def finish(self) -> None:
-        """Waits until all is written, but not for ever: the terminal may be stopped."""
+        """Waits until everything is written, with a timeout because the terminal may be stopped."""
         self._chunks.put(None)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(2):
@@ -81,7 +81,7 @@ class _Output:
 
 @contextlib.contextmanager
 def preserved_modes(descriptor: int) -> Iterator[None]:
-    """The terminal is afterwards exactly as it was found."""
+    """Restores the terminal's attributes on exit."""
     try:
         before = termios.tcgetattr(descriptor)
     except termios.error:
@@ -95,17 +95,17 @@ def preserved_modes(descriptor: int) -> Iterator[None]:
 
 @contextlib.contextmanager
 def raw(descriptor: int) -> Iterator[None]:
-    """The terminal in raw mode, and afterwards as it was found."""
+    """Puts the terminal in raw mode, and restores it on exit."""
     with preserved_modes(descriptor):
         with contextlib.suppress(termios.error):
-            # Not the default, which drops what is typed and not read yet.
+            # Not the default TCSAFLUSH, which discards unread input.
             tty.setraw(descriptor, termios.TCSANOW)
         yield
 
 
 @contextlib.contextmanager
 def _size_changes(call: Callable[[], None]) -> Iterator[None]:
-    """Calls when the window changes its size. Signal handlers can be set from the main thread only."""
+    """Runs ``call`` on every window resize. Signal handlers can be set only from the main thread."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
@@ -127,7 +127,7 @@ def window(descriptor: int) -> tuple[int, int]:
 
 
 class _Handover:
-    """Hand-over: three pumps that end together."""
+    """Forwards input, output and window size until one side ends."""
 
     def __init__(self, session: ExecSession, source: int, sink: int, typed: bytes) -> None:
         self._session = session
@@ -154,7 +154,7 @@ class _Handover:
             self._spawn(self._resize(), "handover-resize")
 
     async def _resize(self) -> None:
-        """Tells the size as it is, one after the other: of two on their way at once the older might come last."""
+        """Sends the current size, one request at a time, since concurrent ones could arrive out of order."""
         try:
             while self._resize_pending:
                 self._resize_pending = False
@@ -173,7 +173,7 @@ class _Handover:
             asyncio.get_running_loop().remove_reader(self._source)
 
     async def _input(self) -> bool:
-        """Passes on what is typed; ``True`` when the leave key came."""
+        """Forwards input. Returns ``True`` on the detach key."""
         loop = asyncio.get_running_loop()
         while data := await self._typed.get():
             self._last = data[-1:]
@@ -186,7 +186,7 @@ class _Handover:
             self._queued_bytes -= len(data)
             if full and self._queued_bytes <= _INPUT_LIMIT:
                 loop.add_reader(self._source, self._readable)
-        return True  # the terminal is gone: nobody can type any more
+        return True  # the terminal has closed, so no more input can arrive
 
     async def _output(self, output: _Output) -> None:
         while data := await self._session.read():
@@ -218,17 +218,17 @@ class _Handover:
 
 
 async def hand_over(session: ExecSession, *, source: int = 0, sink: int = 1, typed: bytes = b"") -> HandoverEnd:
-    """Connects a session with the terminal at these descriptors until it ends or the leave key is typed. ``typed`` is
-    what was typed for it before.
+    """Connects a session to the terminal on these descriptors until it ends or the detach key is pressed.
 
-    The application must have let go of the terminal before (``App.suspend``). The session is not closed.
+    ``typed`` is input typed ahead for it. The app must have released the terminal (``App.suspend``). The session is not
+    closed.
     """
     with raw(source):
         return await _Handover(session, source, sink, typed).run()
 
 
 def discard_input(source: int = 0) -> None:
-    """Input that was typed and not read is dropped."""
+    """Discards unread input."""
     with contextlib.suppress(termios.error):
         termios.tcflush(source, termios.TCIFLUSH)
 
@@ -236,10 +236,11 @@ def discard_input(source: int = 0) -> None:
 async def hold(
     message: str = "", *, source: int = 0, sink: int = 1, any_key: bool = False, typed: bool = False
 ) -> None:
-    """Says something, and swallows what is typed until somebody means to come back: by the leave key, ``ctrl+c`` or
-    ``ctrl+d``, or by ``enter`` with nothing ``typed`` before it. Whoever types into a shell that was lost meant that
-    shell, and the keys of the application are commands. With ``any_key`` each comes back. Also returns where the
-    terminal is gone."""
+    """Prints ``message`` and swallows input until the user asks to return, or the terminal closes.
+
+    The detach key, ``ctrl+c``, ``ctrl+d``, or ``enter`` with nothing ``typed`` before it returns; with ``any_key``,
+    every key does. This keeps input meant for a lost shell from running as commands in the app.
+    """
     loop = asyncio.get_running_loop()
     back = asyncio.Event()
 

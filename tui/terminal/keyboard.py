@@ -1,4 +1,4 @@
-"""Reads the terminal's input in the pieces in which it comes, which tell typing from pasting. No Textual."""
+"""Reads terminal input in the chunks it arrives in, which distinguish typing from pasting. Does not use Textual."""
 
 from __future__ import annotations
 
@@ -11,27 +11,27 @@ from collections import deque
 from tui.terminal.escapes import may_be_paste
 
 _CHUNK = 4096
-#: Seconds within which the rest of a paste comes; nobody types that fast, and no held key repeats so soon.
+#: Seconds within which the rest of a paste arrives; faster than any typing or key repeat.
 _PASTE_GAP = 0.02
 
 
 class Keyboard:
-    """Input of a terminal as text; bytes that are no UTF-8 are replaced."""
+    """Terminal input as text; invalid UTF-8 is replaced."""
 
     def __init__(self, descriptor: int = 0) -> None:
         self._descriptor = descriptor
         self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
         self.buffered: deque[str] = deque()
-        """Pieces that came before anything could take them."""
+        """Chunks that arrived before anything could handle them."""
 
     def buffer_pending(self) -> None:
-        """Keeps the input that has come by now as one piece."""
+        """Buffers the input available now as one chunk."""
         with contextlib.suppress(OSError, EOFError):
             if text := self.read():
                 self.buffered.append(text)
 
     def read(self) -> str:
-        """The input that has come by now, if any. Raises ``OSError`` or ``EOFError`` where the terminal is gone."""
+        """Returns the input available now, if any. Raises ``OSError`` or ``EOFError`` if the terminal has closed."""
         text = ""
         while select.select([self._descriptor], [], [], _PASTE_GAP if text else 0)[0]:
             data = os.read(self._descriptor, _CHUNK)

@@ -1,10 +1,10 @@
-"""Memory of the terminal's cells: of frames only the cells that differ are sent.
+"""Shadow copy of the terminal's cells, so that only changed cells are sent.
 
-Textual sends every line of a region that has changed, whole. A list where one word of one row changes, beside events
-that move down one line, is some 4 kB of that, of which 1 kB is news; over SSH the rest is felt.
+Textual resends every line of a changed region in full. One changed word in a list, next to events that scroll by one
+line, costs about 4 kB, of which 1 kB is new; the rest is noticeable over SSH.
 
-It is a filter over what Textual writes (``textual._compositor``, ``render_segments``): moves to a line and column, and
-behind each one text with styles. Text of uncertain width is passed on as it is, and nothing of its row is known then.
+This is a filter on Textual's output (``textual._compositor``, ``render_segments``), which consists of cursor moves,
+each followed by styled text. Text of uncertain width is passed through unchanged and invalidates its row.
 """
 
 from __future__ import annotations
@@ -17,21 +17,21 @@ from tui.terminal.cells import Cells, Styles, differing, width
 from tui.terminal.pen import Pen
 
 _MOVE = re.compile(r"\x1b\[(\d+);(\d+)H")
-#: Styles that are told apart; a screen needs some tens.
+#: Maximum number of distinct styles; a screen needs a few dozen.
 _MAX_STYLES = 4096
-#: First column (from 1) and text of what is written in a row, in order.
+#: The writes to a row in order, as (first column from 1, text).
 Pieces = list[tuple[int, str]]
 
 
 class _ScreenRow(Struct):
     pieces: dict[int, str] = {}
-    """Text last written at each first column, unless it was written over in part since."""
+    """Text last written at each start column, unless partly overwritten since."""
     cells: Cells = Cells()
     """From column 1."""
 
 
 class ScreenMemory:
-    """Cells of a terminal. Give every frame to :meth:`note`, in order, and send :meth:`changes` after any of them."""
+    """Tracks a terminal's cells. Pass every frame to :meth:`note` in order, and send :meth:`changes` after any."""
 
     def __init__(self, erases: bool = False) -> None:
         """``erases``: see :func:`tui.terminal.pen.erases_in_colour`."""
@@ -42,27 +42,29 @@ class ScreenMemory:
         self._cursor = self._pending_cursor = ""
         self._size = (0, 0)
         self.whole = False
-        """Whether the frames noted since the last changes have the whole screen."""
+        """Whether the pending frames cover the whole screen."""
 
     def forget(self) -> None:
-        """Somebody else wrote there: of the next frame everything is sent."""
+        """Invalidates all cells after another writer, so that the next frame is sent in full."""
         self._rows.clear()
         self._cursor = ""
 
     def forget_row(self, y: int) -> None:
-        """Somebody else wrote in a row (from 1)."""
+        """Invalidates one row (from 1)."""
         self._rows.pop(y, None)
 
     def note(self, frame: str, height: int = 0) -> None:
-        """Takes a frame, and drops the unsent pieces that it covers. It has the whole screen if it writes each of
-        ``height`` rows in one piece."""
+        """Records a frame and drops the unsent pieces that it covers.
+
+        It covers the whole screen if it writes each of ``height`` rows in one piece.
+        """
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
         pieces = [(int(y), int(x), text) for y, x, rest in moves if (text := rest.rstrip("\n"))]
         if height and [(y, x) for y, x, _ in pieces] == [(y + 1, 1) for y in range(height)]:
             size = (width(pieces[0][2]), height)
             if self._size not in ((0, 0), size):
-                self.forget()  # terminals cut and move their rows when they become smaller
+                self.forget()  # terminals truncate and shift rows when they shrink
             self._pending, self._size, self.whole = {}, size, True
         for y, x, text in pieces:
             before = self._pending.get(y, [])
@@ -71,8 +73,10 @@ class ScreenMemory:
         self._pending_cursor = f"\x1b[{fields[-3]};{fields[-2]}H" if not fields[-1] else ""
 
     def changes(self) -> str:
-        """Returns what has to be sent of the frames noted; may be nothing. A whole screen of which most rows differ is
-        painted anew, which also mends whatever has disturbed the terminal."""
+        """Returns the output needed for the pending frames, which may be empty.
+
+        A whole screen on which most rows differ is repainted in full, which also repairs a corrupted terminal.
+        """
         if len(self._styles.of) > _MAX_STYLES:
             self._styles = Styles()
             self._rows.clear()
@@ -118,7 +122,7 @@ class ScreenMemory:
             if row.pieces.get(x) == text:
                 continue
             if (new := self._styles.cells(text)) is None:
-                # The terminal shows what Textual wrote, but where that ends cannot be told, nor what is left behind it.
+                # The terminal shows what Textual wrote, but where that ends and what remains after it is unknown.
                 catch_up()
                 pen.write_raw(y, x, text)
                 row.pieces, row.cells, shown = {}, Cells(), Cells()
@@ -130,6 +134,6 @@ class ScreenMemory:
         catch_up()
 
     def _ends_by(self, start: int, text: str, x: int) -> bool:
-        """Tells whether a piece that starts at ``start`` ends before column ``x``; one of unknown width does not."""
+        """Returns whether a piece at ``start`` ends before column ``x``; ``False`` if its width is unknown."""
         cells = self._styles.cells(text)
         return cells is not None and start + len(cells.text) <= x

@@ -1,4 +1,4 @@
-"""Notifications of the terminal, as each kind of terminal has them."""
+"""Desktop notifications, using each terminal's own escape sequence."""
 
 from __future__ import annotations
 
@@ -7,15 +7,17 @@ from collections.abc import Mapping
 from tui.terminal.clipboard import passthrough
 from tui.text.clean import clean
 
-#: Characters of a text at most.
+#: Maximum length of the text.
 _MAX_LENGTH = 200
 
 
 def notice(text: str, environ: Mapping[str, str]) -> str:
-    """What makes the terminal notify of a text, wrapped for the tmux or screen around us. Terminals that know no
-    notifications ignore it."""
+    """Returns the notification sequence for a text, wrapped for an enclosing tmux or screen.
+
+    Terminals without notifications ignore it.
+    """
     term = environ.get("TERM", "")
-    # Semicolons part fields.
+    # Semicolons separate fields.
     text = clean(text)[:_MAX_LENGTH].replace(";", ",")
     if term == "linux":
         return ""

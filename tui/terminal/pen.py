@@ -1,4 +1,4 @@
-"""Escape codes that put cells on a terminal, in few bytes. Only those of a VT220 are used."""
+"""Writes cells to a terminal in as few bytes as possible, using only VT220 escape codes."""
 
 from __future__ import annotations
 
@@ -10,22 +10,22 @@ from itertools import groupby
 from tui.terminal.cells import GAP, UNKNOWN, Cells, Styles
 from tui.terminal.sgr import blank_style, parts, switch, with_foreground_of
 
-#: Blanks from which erasing them and moving on is shorter than writing them.
+#: Minimum run of blanks for which erasing and moving on is shorter than writing them.
 _MIN_ERASE = 10
 _RUN = re.compile(r"(.)\1*", re.DOTALL)
 #: One row down: in the same column (IND), and to the first one (NEL).
 _DOWN, _NEXT_LINE = "\x1bD", "\x1bE"
-#: Terminals that erase in the colour of the pen. GNU screen does not, whatever it calls itself.
+#: Terminals that erase with the current background colour (BCE). GNU screen does not, whatever its TERM says.
 _ERASING = ("xterm", "tmux", "linux", "alacritty", "foot", "wezterm", "rxvt", "putty", "st-")
 
 
 def erases_in_colour(environ: Mapping[str, str]) -> bool:
-    """Tells whether erased cells get the background of the pen in this terminal."""
+    """Returns whether this terminal gives erased cells the current background colour."""
     return "STY" not in environ and ("TMUX" in environ or environ.get("TERM", "").startswith(_ERASING))
 
 
 class Pen:
-    """Writes one frame, and knows where the cursor is and in which style. Rows and columns count from 1."""
+    """Writes one frame, tracking the cursor position and current style. Rows and columns count from 1."""
 
     def __init__(self, styles: Styles, erases: bool) -> None:
         """``erases``: see :func:`erases_in_colour`."""
@@ -34,8 +34,10 @@ class Pen:
         self._at: tuple[int, int] | None = None
         self._style = ""
         self._width = 0
-        """Width of the screen in a repaint, which alone moves by rows: terminals differ in where the cursor is after
-        the last column, and scroll where they have become lower meanwhile."""
+        """Screen width during a repaint, the only time that relative row moves are used.
+
+        Terminals differ in where the cursor is after the last column, and scroll if they have shrunk in the meantime.
+        """
 
     def done(self) -> str:
         """Returns what was written, with the style reset."""
@@ -59,16 +61,18 @@ class Pen:
             self._at = (y, x + end)
 
     def write_raw(self, y: int, x: int, text: str) -> None:
-        """Writes text with its own styles, of which the width is not known."""
+        """Writes already styled text of unknown width."""
         self._move(y, x)
         self._use("")
         self._out.append(text)
         self._at = None
 
     def repaint(self, rows: Mapping[int, Cells]) -> None:
-        """Erases the screen, and writes these rows style by style: a move takes half the bytes of another style."""
+        """Erases the screen and writes the rows grouped by style, since a move costs half the bytes of a style
+        change.
+        """
         self._width = max(len(cells.text) for cells in rows.values())
-        # A row's ground is the background that most of its blanks have.
+        # A row's base colour is the background of most of its blanks.
         plain = [mark for mark, style in self._styles.of.items() if style == parts(style)[2]] or [self._styles.mark("")]
         backgrounds = {y: max(plain, key=cells.marks.count) for y, cells in rows.items()}
         self._erase(backgrounds)
@@ -100,8 +104,10 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Returns mark, start and end of what has to be written into a row that is erased in ``ground``. Words of one
-        style with a few blanks between them, as ``up 3 h``, are one stretch."""
+        """Returns (mark, start, end) for each run to write into a row that was erased with ``ground``.
+
+        Words of one style separated by a few blanks, such as ``up 3 h``, form one run.
+        """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):
             mark, (start, end) = run[1], run.span()
@@ -144,5 +150,5 @@ class Pen:
 
 
 def _sideways(right: int) -> str:
-    """Returns the move by so many columns to the right, or to the left."""
+    """Returns the sequence that moves the cursor ``right`` columns; negative moves left."""
     return f"\x1b[{abs(right) if abs(right) > 1 else ''}{'C' if right > 0 else 'D'}" if right else ""

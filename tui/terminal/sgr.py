@@ -1,18 +1,18 @@
-"""Styles as terminals take them (ECMA-48 SGR), and the shortest way from one to another."""
+"""Terminal styles (ECMA-48 SGR), and the shortest sequence from one style to another."""
 
 from __future__ import annotations
 
 from functools import lru_cache
 
-#: (attributes, foreground, background); a colour is its parameters, empty is the terminal's own.
+#: (attributes, foreground, background). A colour is its SGR parameters; empty is the terminal's default.
 Parts = tuple[frozenset[str], str, str]
-#: Bold and dim, which 22 ends together.
+#: Bold and dim, which SGR 22 resets together.
 _WEIGHTS = frozenset({"1", "2"})
 
 
 @lru_cache(maxsize=1024)
 def parts(style: str) -> Parts:
-    """Reads the parameters of a sequence that follows a reset: ``1;38;5;75;48;5;234``."""
+    """Parses the parameters of a sequence that follows a reset, such as ``1;38;5;75;48;5;234``."""
     attributes: set[str] = set()
     colours = {"3": "", "4": ""}
     rest = [code for code in reversed(style.split(";")) if code]
@@ -40,7 +40,7 @@ def parts(style: str) -> Parts:
 
 @lru_cache(maxsize=4096)
 def switch(old: str, new: str) -> str:
-    """The sequence that makes of a pen with the style ``old`` one with the style ``new``; both as :func:`parts`."""
+    """Returns the sequence that switches from style ``old`` to ``new``, both in the format of :func:`parts`."""
     if old == new:
         return ""
     had, front, back = parts(old)
@@ -63,11 +63,11 @@ def switch(old: str, new: str) -> str:
 
 @lru_cache(maxsize=1024)
 def blank_style(style: str) -> str:
-    """The part of a style that shows on a blank: its background, unless it is reversed or has a line."""
+    """Returns the part of a style that is visible on a blank: just the background, unless reversed or lined."""
     attributes, _, back = parts(style)
     return back if attributes <= {"1", "2", "3"} else style
 
 
 def with_foreground_of(pen: str, background: str) -> str:
-    """A style with a background and the pen's foreground, which the next word is likely to need."""
+    """Returns ``background`` combined with the current foreground, which the next word is likely to need."""
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -1,4 +1,4 @@
-"""Keys typed for a shell while it is still being opened: kept in order, as the bytes that a terminal sends."""
+"""Buffers keys typed while a shell is opening, as the bytes that a terminal would send."""
 
 from __future__ import annotations
 
@@ -9,47 +9,47 @@ from collections.abc import Callable
 from textual import events
 from textual._ansi_sequences import ANSI_SEQUENCES_KEYS
 
-#: Bytes that terminals send for keys that are no character.
+#: Sequences that terminals send for non-character keys.
 _KEY_SEQUENCES = {
     keys[0].value: sent
     for sent, keys in reversed(list(ANSI_SEQUENCES_KEYS.items()))
     if isinstance(keys, tuple) and len(keys) == 1
 }
 _KEY_SEQUENCES |= {"enter": "\r", "backspace": "\x7f"}
-#: The name of a key that nobody can press: it comes behind all that were typed before the terminal was lent.
+#: Sentinel key, posted after all keys that were typed before the handover.
 _END = "<end of what was typed>"
-#: Seconds that it is waited for at most.
+#: Seconds to wait for the sentinel.
 _TIMEOUT = 2.0
 
 
 class TypedAhead:
-    """From the key that opens a shell until that has the terminal."""
+    """Collects input from the key that opens a shell until the shell has the terminal."""
 
     def __init__(self) -> None:
         self.active = False
-        """Whether keys are kept."""
+        """Whether keys are being buffered."""
         self._text: list[str] = []
         self._ended = asyncio.Event()
 
     def start(self) -> None:
-        """A shell is wanted."""
+        """Starts buffering."""
         self.active = True
         self._text.clear()
         self._ended.clear()
 
     def key(self, event: events.Key) -> None:
-        """A key for the shell."""
+        """Buffers a key."""
         if event.key == _END:
             self._ended.set()
         else:
             self._text.append(event.character or _KEY_SEQUENCES.get(event.key, ""))
 
     def paste(self, text: str) -> None:
-        """Text for the shell, as a terminal sends it."""
+        """Buffers pasted text, with line endings as a terminal sends them."""
         self._text.append(text.replace("\r\n", "\r").replace("\n", "\r"))
 
     async def drain(self, post: Callable[[events.Key], None]) -> bytes:
-        """Ends it, once the keys that are on their way have come; ``post`` sends one after them."""
+        """Waits for the keys still in the queue, then stops and returns the buffer. ``post`` enqueues the sentinel."""
         post(events.Key(_END, None))
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_TIMEOUT):
@@ -57,7 +57,7 @@ class TypedAhead:
         return self.end().encode()
 
     def end(self) -> str:
-        """No shell any more: what was typed for it."""
+        """Stops buffering and returns the buffered text."""
         self.active = False
         text = "".join(self._text)
         self._text.clear()

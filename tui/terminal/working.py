@@ -1,4 +1,4 @@
-"""The sign that a key is being worked on. The input thread writes it, since the event loop is busy then."""
+"""Busy indicator for a slow key press. The input thread writes it, since the event loop is busy then."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ _LABEL = " working... "
 
 
 class BusyIndicator:
-    """Stands at the right end of the first row from when a key is overdue until its effect was painted."""
+    """Shown at the right end of the header from when a key is overdue until its effect has been painted."""
 
     def __init__(self, write: Callable[[str], None]) -> None:
         self._write = write
@@ -17,11 +17,11 @@ class BusyIndicator:
         self._pending = self._shown = False
 
     def on_key(self) -> None:
-        """A key is on its way to the app."""
+        """Records that a key is being delivered to the app."""
         self._pending = True
 
     def show_if_due(self, width: int) -> bool:
-        """Writes the sign, unless the key is done; returns whether it stands."""
+        """Shows the indicator if a key is still pending. Returns whether it is shown."""
         with self._lock:
             if self._pending and not self._shown:
                 self._shown = True
@@ -29,7 +29,7 @@ class BusyIndicator:
             return self._shown
 
     def key_done(self) -> bool:
-        """Returns whether the sign stands, and has to be painted over."""
+        """Records that the key was handled. Returns whether the indicator is shown and must be painted over."""
         with self._lock:
             shown, self._pending, self._shown = self._shown, False, False
         return shown

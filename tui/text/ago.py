@@ -1,4 +1,4 @@
-"""Ages, times, sizes and numbers in words. Pure: the present is given, the time zone may be."""
+"""Formats ages, times, sizes and numbers. Pure: the current time is passed in, optionally with a time zone."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ _MINUTE, _HOUR, _DAY, _YEAR = 60, 3600, 86_400, 365 * 86_400
 
 
 def age(since: float | None, now: float) -> str:
-    """``12s 6m 3h 41d``, from 1,000 days on ``3y``; empty if not known. A clock ahead of ours counts as now."""
+    """Formats an age as ``12s 6m 3h 41d``, or ``3y`` from 1,000 days; empty if unknown. Future times count as now."""
     return "" if since is None else span(now - since)
 
 
 def span(seconds: float) -> str:
-    """A length of time in one unit: ``12s 6m 3h 41d 3y``."""
+    """Formats a duration in one unit: ``12s 6m 3h 41d 3y``."""
     value = max(0, int(seconds))
     if value < _MINUTE:
         return f"{value}s"
@@ -28,7 +28,7 @@ def span(seconds: float) -> str:
 
 
 def ago(since: float | None, now: float) -> str:
-    """``12 d ago``; ``just now`` below a second; empty if not known."""
+    """Formats ``12 d ago``, or ``just now`` below a second; empty if unknown."""
     if since is None:
         return ""
     value = max(0, int(now - since))
@@ -76,7 +76,7 @@ def clock(when: float | None, now: float, zone: tzinfo | None = None) -> str:
     return f"{then.year} {_MONTHS[then.month - 1]} {then.day:>2}"
 
 
-#: English whatever the locale, like all our words.
+#: English regardless of locale, like the rest of the UI.
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 
 
@@ -88,7 +88,7 @@ def _to_datetime(when: float, zone: tzinfo | None) -> datetime:
 
 
 def stamp(when: float | None) -> str | None:
-    """``2026-01-31T14:32:07.123Z``; ``None`` where it is not known, or is no time."""
+    """Formats ``2026-01-31T14:32:07.123Z``; ``None`` if the time is unknown or invalid."""
     if when is None:
         return None
     try:
@@ -114,5 +114,5 @@ def plural(count: int, one: str, many: str = "") -> str:
 
 
 def cpu(billionths: int) -> str:
-    """Billionths of a core as the design writes it: ``0.50 cpu``."""
+    """Formats NanoCPUs as ``0.50 cpu``."""
     return f"{billionths / 1e9:.2f} cpu"

@@ -1,4 +1,4 @@
-"""Items side by side on one row, dropped in order where they do not fit."""
+"""Lays out items on one row, dropping them by priority if they do not fit."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from tui.text.span import Line, Span
 
 
 class BarItem(Struct, frozen=True):
-    """A piece of a bar."""
+    """An item in a bar."""
 
     row: Line
     act: str = ""
-    """The act of a click on it; comes back in ``Bar.Clicked``."""
+    """Action for a click on the item, reported in ``Bar.Clicked``."""
     drop: int = 0
-    """Order of dropping for lack of room: 1 goes first, 0 stays (and is cut at last)."""
+    """Drop order when space runs out: 1 goes first; 0 is never dropped, only truncated."""
 
 
 class PlacedItem(Struct, frozen=True):
@@ -29,8 +29,10 @@ class PlacedItem(Struct, frozen=True):
 
 
 def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -> list[PlacedItem]:
-    """Left items from cell 0, right ones flush right; what does not fit is dropped in order, then the left ones are
-    cut, then the right ones."""
+    """Places left items from cell 0 and right items flush right.
+
+    If they do not fit, items are dropped by priority, then the left ones are truncated, then the right ones.
+    """
     sizes = {id(item): line_width(item.row) for item in (*left, *right)}
     visible = [*left, *right]
     for item in sorted((item for item in visible if item.drop), key=lambda item: item.drop):
@@ -57,7 +59,7 @@ def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -
 
 
 def bar_line(items: Sequence[PlacedItem]) -> Line:
-    """The row of placed items."""
+    """Renders placed items as one row."""
     out: list[Span] = []
     at = 0
     for placed in items:

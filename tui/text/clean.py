@@ -1,7 +1,7 @@
-"""The one door for text from outside: nothing a terminal would obey or lay out by itself passes.
+"""Sanitizes external text, removing anything that a terminal would interpret or lay out unpredictably.
 
-Engines, images, labels and logs may hold anything. What is not plainly printable becomes a visible glyph, so that
-two names which differ only in something invisible still look different. ``clean`` is idempotent.
+Engines, images, labels and logs can contain anything. Non-printable characters become visible glyphs, so names that
+differ only in invisible characters still look different. ``clean`` is idempotent.
 """
 
 from __future__ import annotations
@@ -9,14 +9,14 @@ from __future__ import annotations
 import unicodedata
 from functools import lru_cache
 
-#: Stands for what must not be written and has no picture of its own.
+#: Replaces unsafe characters that have no control picture.
 REPLACEMENT = "�"
-#: Stands for a line break inside one row.
+#: Replaces a line break inside a row.
 NEWLINE = "↵"
-#: Stands for every space that is not the ASCII one (no-break, ideographic, …).
+#: Replaces non-ASCII spaces (no-break, ideographic, …).
 SPACE = "␣"
 TAB = " " * 4
-#: Marks kept on one base character; more would paint over neighbouring rows.
+#: Maximum combining marks per base character; more would paint over neighbouring rows.
 MAX_MARKS = 2
 
 #: Printable for Python, but drawn at a width that depends on the neighbours or on the terminal: joining Hangul
@@ -57,7 +57,7 @@ def _glyph(code: int) -> str:
 
 
 class _Table(dict[int, str]):
-    """Filled as characters come by; bounded by the size of Unicode."""
+    """Lazily filled translation table; bounded by the size of Unicode."""
 
     def __missing__(self, code: int) -> str:
         glyph = self[code] = _glyph(code)
@@ -84,7 +84,7 @@ def _bound_marks(text: str) -> str:
 
 
 def clean(text: str) -> str:
-    """``text`` on one row, safe to write: control, direction and invisible characters turned into glyphs."""
+    """Returns ``text`` as one safe row, with control, bidi and invisible characters replaced by glyphs."""
     if text.isascii() and text.isprintable():
         return text
     return _cleaned_short(text) if len(text) <= 256 else _cleaned(text)
@@ -93,16 +93,16 @@ def clean(text: str) -> str:
 def _cleaned(text: str) -> str:
     if text.isascii():
         return text.translate(_TABLE)
-    # Composed first, so that ordinary accents are one character and marks are left for what needs them.
+    # Compose first, so that ordinary accents are single characters and do not count as marks.
     return _bound_marks(unicodedata.normalize("NFC", text.translate(_TABLE)).translate(_TABLE))
 
 
-#: Symbols and rules come in every frame.
+#: Cached, because symbols and rules recur in every frame.
 _cleaned_short = lru_cache(maxsize=1024)(_cleaned)
 
 
 def clean_lines(text: str) -> list[str]:
-    """``text`` cut at its line breaks (``\\n``, ``\\r\\n``), each clean; trailing blank lines are left out."""
+    """Splits ``text`` at line breaks (LF or CRLF) and sanitizes each line; drops trailing blank lines."""
     lines = [clean(row.removesuffix("\r")) for row in text.split("\n")]
     while lines and not lines[-1].strip():
         lines.pop()

@@ -1,4 +1,4 @@
-"""The last step of every line on its way to the screen: cleaned, and exactly as wide as its place."""
+"""Final rendering step for every line: sanitized and fitted to an exact width."""
 
 from __future__ import annotations
 
@@ -32,8 +32,10 @@ _TO_ASCII = _AsciiTable()
 
 
 def exact_line(row: Line, cells: int, base: str, edge: Span | None, ascii: bool) -> list[Span]:
-    """``row`` cleaned, and cut or padded to ``cells``, of which ``edge`` takes the last. The style of each span begins
-    with ``base``."""
+    """Returns ``row`` sanitized and truncated or padded to ``cells``, with ``edge`` at the end.
+
+    ``base`` is prepended to each span's style.
+    """
     room = cells - width(edge[0]) if edge else cells
     if room < 0:
         row, room, edge = (), cells, None

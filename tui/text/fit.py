@@ -1,4 +1,4 @@
-"""Text measured, cut, padded and wrapped in terminal cells. Everything here cleans what it is given."""
+"""Measures, truncates, pads and wraps text in terminal cells. Raw input is sanitized with ``clean``."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ ELLIPSIS = "…"
 
 
 def width(text: str) -> int:
-    """Cells that clean text takes."""
+    """Returns the width of sanitized text in cells."""
     return len(text) if text.isascii() else cell_len(text)
 
 
 def line_width(row: Iterable[Span]) -> int:
-    """Cells that a line takes once painted."""
+    """Returns the painted width of a line in cells."""
     return sum([width(clean(text)) for text, _ in row])
 
 
 def head(text: str, cells: int) -> str:
-    """The longest start of clean text within ``cells``."""
+    """Returns the longest prefix of sanitized text that fits in ``cells``."""
     if text.isascii() or cells <= 0:
         return text[: max(cells, 0)]
     used = 0
@@ -37,7 +37,7 @@ def head(text: str, cells: int) -> str:
 
 
 def tail(text: str, cells: int) -> str:
-    """The longest end of clean text within ``cells``; never starts with a mark of a character cut away."""
+    """Returns the longest suffix of sanitized text that fits in ``cells``; it never starts with a combining mark."""
     if cells <= 0:
         return ""
     if text.isascii():
@@ -54,9 +54,11 @@ def tail(text: str, cells: int) -> str:
 
 
 def cut_text(text: str, cells: int, cut: Cut = "r") -> str:
-    """Clean text within ``cells``, with ``…`` where something is gone: at the end (``r``; behind a whole word,
-    ``w``), in the middle (``m``) or at the start (``l``). At the start a path is cut between its parts, and of the
-    last part (an image's ``name:tag``) the middle of the name goes before the tag."""
+    """Truncates sanitized text to ``cells`` with ``…``.
+
+    ``cut`` selects the end (``r``), the end after a whole word (``w``), the middle (``m``) or the start (``l``). With
+    ``l``, a path is cut between components, and an image's name is shortened before its tag.
+    """
     if width(text) <= cells:
         return text
     if cells <= 0:
@@ -74,8 +76,9 @@ def cut_text(text: str, cells: int, cut: Cut = "r") -> str:
 
 
 def words_within(text: str, cells: int) -> str:
-    """The longest start of clean text within ``cells`` that ends with a whole word; a first word that is longer is
-    broken."""
+    """Returns the longest prefix that fits in ``cells`` and ends with a whole word; an overlong first word is
+    broken.
+    """
     start, end = _breaks(text, cells, cells)[0] if text else (0, 0)
     return text[start:end]
 
@@ -97,8 +100,10 @@ def _cut_path(text: str, cells: int) -> str:
 
 @lru_cache(maxsize=2048)
 def fit_image(image: str, cells: int) -> str:
-    """An image reference within ``cells``: a digest beside a tag goes first, then the path, then the middle of the
-    name, and the tag never while there is room for it."""
+    """Fits an image reference into ``cells``.
+
+    Drops the digest if there is a tag, then the path, then part of the name; the tag is kept as long as it fits.
+    """
     text = clean(image)
     name, at, digest = text.partition("@")
     if at:
@@ -111,7 +116,7 @@ def fit_image(image: str, cells: int) -> str:
 
 
 def image_line(image: str) -> Line:
-    """An image without the digest beside a tag, its path ``muted``."""
+    """Draws an image reference with its path muted, omitting the digest if there is a tag."""
     path, slash, name = fit_image(image, 10_000).rpartition("/")
     return ((path + slash, "muted"), (name, "")) if slash else ((name, ""),)
 
@@ -121,7 +126,10 @@ def fit(row: str, cells: int, align: Align = "l", cut: Cut = "r") -> str: ...
 @overload
 def fit(row: Line, cells: int, align: Align = "l", cut: Cut = "r") -> Line: ...
 def fit(row: str | Line, cells: int, align: Align = "l", cut: Cut = "r") -> str | Line:
-    """``row`` cleaned, cut and padded to exactly ``cells``. Padding of a line is an unstyled span."""
+    """Returns ``row`` sanitized and truncated or padded to exactly ``cells``.
+
+    A line is padded with an unstyled span.
+    """
     if isinstance(row, str):
         if len(row) <= cells and row.isascii() and row.isprintable():
             return row.rjust(cells) if align == "r" else row.ljust(cells)
@@ -137,7 +145,7 @@ def fit(row: str | Line, cells: int, align: Align = "l", cut: Cut = "r") -> str 
 
 
 def cut_line(row: Line, cells: int, cut: Cut = "r") -> Line:
-    """``row`` cleaned and cut to at most ``cells``; ``…`` takes the style of what it stands for."""
+    """Returns ``row`` sanitized and truncated to at most ``cells``; ``…`` takes the style of the text it replaces."""
     spans = tuple([(clean(text), style) for text, style in row])
     if sum([width(text) for text, _ in spans]) <= cells:
         return spans
@@ -157,7 +165,7 @@ def cut_line(row: Line, cells: int, cut: Cut = "r") -> Line:
 
 
 def without_head(row: Line, cells: int) -> Line:
-    """``row`` cleaned, without its first cells; of a wide character that is cut through a blank is left."""
+    """Returns ``row`` sanitized and without its first ``cells``; a split wide character leaves a space."""
     out: list[Span] = []
     for part, style in row:
         text = clean(part)
@@ -211,8 +219,10 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
 
 
 def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
-    """``text`` broken between words at ``cells``; longer words are broken hard, its own line breaks are kept.
-    ``limit`` rows at most, the last then ends in ``…``; 0 is all. Empty text is no row."""
+    """Wraps ``text`` at ``cells``, breaking overlong words and keeping its line breaks.
+
+    With ``limit``, returns at most that many rows, the last ending in ``…``. Empty text gives no rows.
+    """
     rows: list[str] = []
     for part in clean_lines(text):
         if not part:
@@ -231,7 +241,7 @@ def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
 
 
 def wrap_line(row: Line, cells: int, *, indent: int = 0) -> list[Line]:
-    """A styled line broken between words; rows after the first stand ``indent`` cells in. At least one row."""
+    """Wraps a styled line, indenting continuation rows by ``indent`` cells. Returns at least one row."""
     spans = [(clean(text), style) for text, style in row]
     whole = "".join([text for text, _ in spans])
     pad: Line = ((" " * indent, ""),) if indent else ()

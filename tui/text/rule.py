@@ -1,4 +1,4 @@
-"""The rule above a pane as a line, with text left and right."""
+"""The horizontal rule above a pane, with text on the left and right."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from tui.text.span import Line, Span
 
 
 def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joints: Mapping[int, str]) -> Line:
-    """The whole row: two cells of line, the texts with a blank on either side, line between. The left text is cut
-    before the right one, the right one goes if both leave no room."""
+    """Draws the rule with two cells of line at each end and a space around each text.
+
+    The left text is truncated first; the right text is dropped if there is not enough room.
+    """
     char, rule_style = ("━", "warn" if warn else "accent") if active else ("─", "warn" if warn else "line")
     title_style = "strong bold" if active else "muted"
     first = tuple([(text, style or title_style) for text, style in left])
@@ -32,7 +34,7 @@ def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joi
 
 
 def _joined(row: Line, joints: Mapping[int, str], style: str) -> Line:
-    """Puts joints onto the line, never onto text."""
+    """Draws junction characters on the rule, never over text."""
     out: list[Span] = []
     at = 0
     for text, span_style in row:

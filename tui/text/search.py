@@ -1,4 +1,4 @@
-"""Searching lines of spans, and marking what was found."""
+"""Searches styled lines and highlights the matches."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.text.span import Line, Span
 
 
 class Match(NamedTuple):
-    """Hit of a search: row, and characters from ``start`` to ``end`` of its clean text."""
+    """A search match: its row and character range in the sanitized text."""
 
     row: int
     start: int
@@ -18,7 +18,7 @@ class Match(NamedTuple):
 
 
 def find(lines: Sequence[Line], needle: str, limit: int = 10_000) -> list[Match]:
-    """All places of ``needle`` in the text of the lines, at most ``limit``; case matters only if it has a capital."""
+    """Returns at most ``limit`` matches of ``needle``; case-sensitive only if it contains a capital."""
     needle = clean(needle)
     if not needle:
         return []
@@ -26,7 +26,7 @@ def find(lines: Sequence[Line], needle: str, limit: int = 10_000) -> list[Match]
     out: list[Match] = []
     for row, line in enumerate(lines):
         text = "".join([clean(part) for part, _ in line])
-        # Lower case must not shift places: a few letters become two (İ); those lines are searched as they are.
+        # Lowercasing must not shift offsets: a few letters become two (İ), so those lines are searched unchanged.
         lower = text.lower()
         hay = text if exact or len(lower) != len(text) else lower
         at = hay.find(needle)
@@ -38,13 +38,15 @@ def find(lines: Sequence[Line], needle: str, limit: int = 10_000) -> list[Match]
     return out
 
 
-#: Styles of a match and of the one the cursor is on.
+#: Styles of a match and of the current match.
 HIT, CURRENT = "accent underline", "accent reverse"
 
 
 def marked(line: Line, ranges: Sequence[tuple[int, int, str]]) -> Line:
-    """``line`` with the characters of each spot ``(start, end, style)`` in another style; spots are in order and do
-    not overlap."""
+    """Returns ``line`` with each ``(start, end, style)`` range restyled.
+
+    The ranges must be sorted and must not overlap.
+    """
     out: list[Span] = []
     at = 0
     todo = list(ranges)

@@ -1,11 +1,11 @@
-"""Styled text as plain values: what every pure renderer returns and every widget paints.
+"""Styled text as plain values, returned by every renderer and painted by every widget.
 
-A ``Span`` is ``(text, style)``; a ``Line`` is a tuple of spans on one row. A style is a string of words from
-the design's tokens and attributes: a foreground token (``err``), ``on_`` and a background token (``on_sel``),
-and any of ``bold dim italic underline reverse strike``; e.g. ``"err bold"``, ``"onaccent on_accent"``. The empty
-style is ``text``. No markup exists anywhere: data cannot become style.
+A ``Span`` is ``(text, style)``; a ``Line`` is a tuple of spans on one row. A style is a space-separated string: a
+foreground token (``err``), ``on_`` plus a background token (``on_sel``), and any of ``bold dim italic underline reverse
+strike``, such as ``"err bold"`` or ``"onaccent on_accent"``. The empty style is ``text``. There is no markup, so data
+can never become style.
 
-Text in a span may be hostile: the one painter (``tui.widgets.paint``) cleans it. Newlines do not belong in spans.
+Span text is untrusted: ``tui.widgets.paint`` sanitizes it. Spans must not contain newlines.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ Cut = Literal["r", "w", "l", "m"]
 #: An empty row.
 BLANK: Line = ()
 
-#: Foreground and background tokens of ``design/README.md`` section 2, in its words.
+#: Foreground and background colour tokens.
 TOKENS = frozenset(
     {"bg", "surf", "raised", "field", "fieldf", "sel", "selx", "shade", "line", "text", "strong", "muted"}
     | {

@@ -1,4 +1,4 @@
-"""Bars of one row: context, tabs, footer."""
+"""One-row bars: context, tabs, footer."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Bar(CachedWidget):
     DEFAULT_CSS = "Bar { width: 1fr; height: 1; }"
 
     class Clicked(Message):
-        """An item with an act was clicked."""
+        """An item with an action was clicked."""
 
         def __init__(self, act: str) -> None:
             super().__init__()
@@ -34,7 +34,7 @@ class Bar(CachedWidget):
         self._placed_for = -1
 
     def show(self, left: Sequence[BarItem], right: Sequence[BarItem] = (), *, base: str | None = None) -> None:
-        """Sets all; ``base`` is the style below (``"on_prodbar"``). Nothing is drawn again if nothing changed."""
+        """Sets the items and the background style ``base`` (``"on_prodbar"``). Redraws only on a change."""
         new_state = (tuple(left), tuple(right), self._base if base is None else base)
         if new_state != (self._left, self._right, self._base):
             self._left, self._right, self._base = new_state
@@ -50,11 +50,11 @@ class Bar(CachedWidget):
         return self._placed
 
     def render_line(self, y: int) -> Strip:
-        """Paints the row; further rows (a bar may be given more) are blank."""
+        """Paints the row; any further rows are blank."""
         return painter_of(self).strip(() if y else bar_line(self.placed), self.size.width, self._base)
 
     def on_click(self, event: events.Click) -> None:
-        """Tells which item was clicked."""
+        """Posts ``Clicked`` for the item under the pointer."""
         for placed in self.placed:
             if placed.x <= event.x < placed.x + placed.width and placed.item.act:
                 self.post_message(self.Clicked(placed.item.act))

@@ -1,4 +1,4 @@
-"""The base of widgets that draw line by line: nothing is painted again while it is the same."""
+"""Base class of widgets that draw line by line and repaint only what changed."""
 
 from __future__ import annotations
 
@@ -11,8 +11,10 @@ from textual.widget import Widget
 
 
 class CachedWidget(Widget):
-    """Keeps what it painted last. Of every frame Textual asks all widgets within the rectangle around all changes
-    for all of their lines; those that said nothing (:meth:`refresh`) need not look at each."""
+    """Caches its painted lines until :meth:`refresh` is called.
+
+    On each frame, Textual requests all lines of every widget within the bounding box of all changes.
+    """
 
     ALLOW_SELECT = False
 
@@ -27,7 +29,7 @@ class CachedWidget(Widget):
         return self.region.size
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
-        """Something of it changed."""
+        """Invalidates the cached lines of the given regions, or all of them."""
         if not regions:
             self._strips.clear()
         for region in regions:
@@ -42,7 +44,7 @@ class CachedWidget(Widget):
         from row ``top``."""
         width, height = self.size.width, max(len(old), len(new))
         if not width or not self.size.height:
-            self.refresh()  # it has no room now: when it has, nothing of the old picture is right
+            self.refresh()  # no size yet: nothing cached will be valid once it has one
             return
         dirty = {y for y in range(height) if y >= len(old) or y >= len(new) or old[y] != new[y]}
         before, after = bars
@@ -63,8 +65,11 @@ class CachedWidget(Widget):
         super().notify_style_update()
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """The lines of last time, or new ones. They bypass Textual's styles and filters, each of which would copy
-        every line: the painter knows what the terminal can show."""
+        """Returns cached lines, rendering those that are missing.
+
+        Textual's styles and filters are bypassed, since each would copy every line; the painter already adapts to the
+        terminal.
+        """
         size, strips = self.size, self._strips
         if size != self._painted_for:
             self._painted_for = size

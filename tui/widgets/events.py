@@ -12,12 +12,12 @@ class EventStrip(LinesView, can_focus=False):
         """Row ``index`` (0 is the newest) was clicked."""
 
     class Resized(LinesView.Resized):
-        """Its size changed: other events are wanted."""
+        """Its size changed, so a different number of events fits."""
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(margin=2, id=id)
 
     def _fit(self) -> None:
-        """Never with a scroll bar: what has no room is in the list of events."""
+        """Never shows a scroll bar: older events are in the Events view."""
         super()._fit()
         self._thumb = range(0)

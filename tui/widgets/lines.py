@@ -1,4 +1,4 @@
-"""A scrolling view of lines that somebody else rendered: details, help, topology, YAML, facts."""
+"""Scrolling view of pre-rendered lines: details, help, topology, YAML, facts."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from tui.text.span import Line, restyle
 from tui.widgets.paint import painter_of
 from tui.widgets.scrolling import Scrolled, page
 
-#: Cells per step sideways.
+#: Cells per horizontal scroll step.
 HORIZONTAL_STEP = 8
 
 
 class LinesView(Scrolled, can_focus=True):
-    """Shows lines, already wrapped to its width; ``margin`` blank cells stand left of them. Keys are methods."""
+    """Shows lines that are already wrapped to its width, with a left ``margin``. Keys are bound to its methods."""
 
     DEFAULT_CSS = "LinesView { width: 1fr; height: 1fr; }"
 
     class Resized(Message):
-        """Its size changed: render the lines anew for its text width."""
+        """Its size changed: the lines must be rendered again for the new text width."""
 
     class Clicked(Message):
         """Line ``index`` was clicked."""
@@ -50,22 +50,21 @@ class LinesView(Scrolled, can_focus=True):
 
     @property
     def text_width(self) -> int:
-        """Cells that a line may take: without the margin left, and a blank and the scroll bar right."""
+        """Cells available for a line, excluding the left margin, a space and the scroll bar."""
         return max(0, self.size.width - self._margin - 2)
 
     @property
     def lines(self) -> Sequence[Line]:
-        """Lines shown."""
         return self._lines
 
     @property
     def top(self) -> int:
-        """The first line seen."""
+        """Index of the first visible line."""
         return self._scroll.top
 
     @property
     def matches(self) -> int:
-        """Number of hits."""
+        """Number of search matches."""
         return len(self._matches)
 
     @property
@@ -79,8 +78,11 @@ class LinesView(Scrolled, can_focus=True):
         return self._matches[self._current].row if self._current >= 0 else None
 
     def show(self, lines: Sequence[Line], *, keep: bool = True, stale: bool = False) -> None:
-        """Sets the lines; only rows that differ are drawn. ``keep`` keeps the scroll position (another object in
-        the same pane: ``False``). ``stale`` draws all in ``muted``."""
+        """Sets the lines, and redraws only the rows that differ.
+
+        ``keep`` preserves the scroll position; pass ``False`` for another object. ``stale`` draws everything in
+        ``muted``.
+        """
         self._lines = tuple(lines)
         self._stale = stale
         if not keep:
@@ -94,8 +96,9 @@ class LinesView(Scrolled, can_focus=True):
         self._sync()
 
     def move(self, step: str) -> None:
-        """Scrolls: ``up down page-up page-down half-up half-down home end left right``; other words raise
-        ``LookupError``."""
+        """Scrolls by ``up down page-up page-down half-up half-down home end left right``; else raises
+        ``LookupError``.
+        """
         by = page(step, self._scroll.height)
         if by is not None:
             self._scroll.top += by
@@ -110,14 +113,16 @@ class LinesView(Scrolled, can_focus=True):
         self._sync()
 
     def reveal(self, line: int) -> None:
-        """Scrolls as little as possible so that a line is seen."""
+        """Scrolls as little as possible to make a line visible."""
         self._scroll.reveal(line, line + 1)
         self._sync()
 
     def search(self, needle: str) -> int:
-        """Marks all places of ``needle`` (case matters only if it has a capital); scrolls to the first from the
-        top of the view; answers how many there are. Empty ends the search. The same again (the text may be another)
-        stays at its place and does not scroll."""
+        """Highlights all matches of ``needle``, scrolls to the first from the top of the view, and returns their count.
+
+        The search is case-sensitive only if ``needle`` has a capital. An empty one ends the search. Repeating the same
+        search, possibly on new text, keeps the current match and does not scroll.
+        """
         repeated = needle == self._needle
         at = self._matches[self._current] if repeated and 0 <= self._current < len(self._matches) else None
         self._needle = needle
@@ -136,7 +141,7 @@ class LinesView(Scrolled, can_focus=True):
         return len(self._matches)
 
     def step(self, by: int) -> int:
-        """To the next (1) or previous (-1) match, round the end; answers its number from 1, or 0 if there is none."""
+        """Moves to the next (1) or previous (-1) match, wrapping around; returns its number from 1, or 0 if none."""
         if self._matches:
             self._current = (self._current + by) % len(self._matches)
             self._to_match()
@@ -146,7 +151,7 @@ class LinesView(Scrolled, can_focus=True):
         if self._current >= 0:
             row = self._matches[self._current].row
             if not self._scroll.top <= row < self._scroll.top + self._scroll.height:
-                # With some of what stands around it.
+                # Leave some context above it.
                 self._scroll.top = row - self._scroll.height // 3
         self._sync()
 
@@ -181,7 +186,7 @@ class LinesView(Scrolled, can_focus=True):
         self.refresh_rows(old, self._screen, (bars, self._thumb))
 
     def _fit(self) -> None:
-        """All rows as they should be at the present size."""
+        """Lays out all rows for the current size."""
         self._fits = self.size
         self._scroll.height = self.size.height
         self._scroll.clamp(len(self._lines))
@@ -192,20 +197,19 @@ class LinesView(Scrolled, can_focus=True):
         self._thumb = self._scroll.thumb(len(self._lines))
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Paints. A size that is new is taken here: the lines stand in the first picture of it, not in the next."""
+        """Applies a new size before painting, so that the first frame at that size is already correct."""
         if self._fits != self.size:
             self._fit()
         return super().render_lines(crop)
 
     def render_line(self, y: int) -> Strip:
-        """Paints one line."""
         painter, width = painter_of(self), self.size.width
         line: Line = ((" " * self._margin, ""), *self._screen[y]) if y < len(self._screen) else ()
         edge = ("▕" if y in self._thumb else " ", "line") if self._thumb else None
         return painter.strip(line, width, edge=edge)
 
     def on_resize(self, event: events.Resize) -> None:
-        """Asks for lines of the new width."""
+        """Requests lines for the new width."""
         if self._fits != self.size:
             self._screen = []
             self._sync()
@@ -215,7 +219,7 @@ class LinesView(Scrolled, can_focus=True):
     # Mouse
 
     def on_click(self, event: events.Click) -> None:
-        """Tells which line was clicked."""
+        """Posts ``Clicked`` for the line under the pointer."""
         row = self._scroll.top + event.y
         if row < len(self._lines) and not self._on_bar(event.x):
             self.post_message(self.Clicked(self, row))

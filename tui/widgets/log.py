@@ -15,12 +15,12 @@ from tui.widgets.scrolling import Scrolled, page
 
 
 class LogView(Scrolled, can_focus=True):
-    """Shows a :class:`LogBuffer`; follows its end until somebody scrolls up. Call :meth:`update` after changes."""
+    """Shows a :class:`LogBuffer`, following its end until the user scrolls up. Call :meth:`update` after changes."""
 
     DEFAULT_CSS = "LogView { width: 1fr; height: 1fr; }"
 
     class Followed(Message):
-        """Following began or ended by scrolling."""
+        """Scrolling started or stopped following."""
 
         def __init__(self, view: LogView) -> None:
             super().__init__()
@@ -32,17 +32,17 @@ class LogView(Scrolled, can_focus=True):
         self.look = LogDisplayOptions()
         self.follow = True
         self.typing = False
-        """Whether what is searched for is still being typed."""
+        """Whether the search text is still being typed."""
         self._hit: int | None = None
-        """Index in the whole log of the hit that ``n`` and ``N`` came to."""
+        """Index in the whole log of the match selected with ``n`` and ``N``."""
         self._top = 0
-        """Index in the whole log of the first entry seen."""
+        """Index in the whole log of the first visible entry."""
         self._sub = 0
         """Rows of that entry above the view."""
         self._rows: list[Line] = []
 
     def show(self, buffer: LogBuffer) -> None:
-        """Another log, from its end."""
+        """Shows another log, at its end."""
         self.buffer, self.follow, self._hit = buffer, True, None
 
     # Rows
@@ -53,7 +53,7 @@ class LogView(Scrolled, can_focus=True):
         return rows(entry, self.look, columns, pattern, current=self.buffer.index(position) == self._hit)
 
     def _last(self, height: int) -> list[Line]:
-        """The last rows, and with them where the view begins."""
+        """Returns the last rows, and moves the top of the view to them."""
         out: list[list[Line]] = []
         filled = 0
         position = len(self.buffer)
@@ -71,7 +71,7 @@ class LogView(Scrolled, can_focus=True):
             return []
         position = self.buffer.position(self._top)
         if self.buffer.index(position) != self._top:
-            self._top, self._sub = self.buffer.index(position), 0  # its line has gone
+            self._top, self._sub = self.buffer.index(position), 0  # its line was evicted
         out: list[Line] = []
         skip = self._sub
         while position < len(self.buffer) and len(out) < height:
@@ -81,7 +81,7 @@ class LogView(Scrolled, can_focus=True):
         return out[:height] if len(out) >= height else self._last(height)
 
     def update(self) -> None:
-        """Lays the visible rows out anew and draws those that differ."""
+        """Lays out the visible rows again and redraws those that differ."""
         self._top, hit = self.buffer.arrange(self._top, -1 if self._hit is None else self._hit)
         self._hit = None if hit < 0 else hit
         height = self.size.height
@@ -104,7 +104,7 @@ class LogView(Scrolled, can_focus=True):
             self.post_message(self.Followed(self))
 
     def _wheel(self, by: int) -> None:
-        """By rows; upwards ends following, arriving at the end begins it again."""
+        """Scrolls by rows; scrolling up stops following, reaching the end resumes it."""
         if not len(self.buffer):
             return
         position, sub = self.buffer.position(self._top), self._sub + by
@@ -129,7 +129,7 @@ class LogView(Scrolled, can_focus=True):
         return True
 
     def move(self, step: str) -> None:
-        """Scrolls: ``up down page-up page-down half-up half-down home end``; other words do nothing."""
+        """Scrolls by ``up down page-up page-down half-up half-down home end``; ignores other steps."""
         by = page(step, self.size.height)
         if by is not None:
             self._wheel(by)
@@ -139,7 +139,7 @@ class LogView(Scrolled, can_focus=True):
             self.update()
 
     def toggle_follow(self) -> None:
-        """Stops at the rows that are shown, or goes to the end and on with it."""
+        """Pauses at the visible rows, or jumps to the end and follows it."""
         self._set_follow(not self.follow)
         self.update()
 
@@ -168,14 +168,14 @@ class LogView(Scrolled, can_focus=True):
             self.update()
 
     def step(self, by: int) -> int:
-        """To the next (1) or previous (-1) hit, round the end; answers its number from 1, or 0 if there is none."""
+        """Moves to the next (1) or previous (-1) match, wrapping around; returns its number from 1, or 0 if none."""
         hits = self.buffer.hits
         if not hits:
             return 0
         if self.current:
             number = (self.current - 1 + by) % len(hits)
         else:
-            # The first one from the top of the view on; the newest where the end is.
+            # Start with the first match from the top of the view, or the newest when following.
             number = len(hits) - 1 if by < 0 or self.follow else bisect_left(hits, self._top) % len(hits)
         self._hit = hits[number]
         self._set_follow(False)

@@ -10,7 +10,7 @@ from tui.look.tokens import ColorMode, Palette, palette
 from tui.text.exact import exact_line
 from tui.text.span import Line, Span
 
-#: Strips kept, of about 4 kB each: some screens full, at 200x60 with their cursor variants.
+#: Cached strips, about 4 kB each: a few 200x60 screens with their cursor variants.
 _CACHE_SIZE = 384
 
 
@@ -21,19 +21,22 @@ class Painter:
         self.palette = palette
         self.ascii = ascii
         self.painted = 0
-        """Strips made, not found in the cache; tests count with it."""
+        """Number of cache misses, for tests."""
         self._strips: dict[tuple[Line, int, str, Span | None], Strip] = {}
 
     def strip(self, row: Line, width: int, base: str = "", edge: Span | None = None) -> Strip:
-        """``row`` cleaned, cut at or padded to ``width`` cells. ``base`` is the style below all spans
-        (``"on_sel"``, ``"muted on_surf"``); without a background token it is ``on_bg``. The same strip object comes
-        back for the same row, so callers may compare by identity. ``edge`` takes the last cells (a scroll bar)."""
+        """Returns ``row`` sanitized, and cut or padded to ``width`` cells.
+
+        ``base`` is the style under all spans (``"on_sel"``, ``"muted on_surf"``); the background defaults to ``on_bg``.
+        ``edge`` replaces the last cells, for a scroll bar. The same row returns the same object, so callers may compare
+        by identity.
+        """
         key = (row, width, base, edge)
         strips = self._strips
         cached = strips.get(key)
         if cached is None:
             if len(strips) >= _CACHE_SIZE:
-                # Dicts keep their order: the older half goes. Cheaper than moving an entry on every hit.
+                # Dicts are ordered: evict the older half. This is cheaper than moving an entry on every hit.
                 for old in list(strips)[: _CACHE_SIZE // 2]:
                     del strips[old]
             cached = strips[key] = self._paint(row, width, base, edge)

@@ -12,15 +12,17 @@ class RowLines:
     def __init__(self) -> None:
         self.count = 0
         self.lines = 0
-        """How many lines there are in all."""
+        """Total number of lines."""
         self._end = 0
-        """The line behind the last row."""
+        """The line after the last row."""
         self._tops: list[int] | None = None
         self._above: dict[int, int] = {}
 
     def layout(self, count: int, above: dict[int, int], sizes: list[int] | None, below: int = 0) -> None:
-        """``count`` rows; ``above`` has the lines of headings by row index; ``sizes`` the rows' own lines, ``None``
-        if all have one. ``below`` lines stand behind the last row."""
+        """Lays out ``count`` rows, followed by ``below`` extra lines.
+
+        ``above`` has the heading lines by row index; ``sizes`` has the rows' own lines, or is ``None`` if each has one.
+        """
         self.count = count
         self._above = above
         if sizes is None and not above:
@@ -43,7 +45,7 @@ class RowLines:
         return index if self._tops is None else self._tops[index]
 
     def end(self, index: int) -> int:
-        """The line behind a row."""
+        """The line after a row."""
         if self._tops is None:
             return index + 1
         return self._tops[index + 1] if index + 1 < self.count else self._end

@@ -1,4 +1,4 @@
-"""Rows of a list as lines: which columns fit, the head, and a row rendered from its spec."""
+"""Renders table rows as lines: which columns fit, the header, and each row from its spec."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ LEFT = 2
 #: Cells right of the last column; the last of them is the scroll bar's.
 RIGHT = 2
 GAP = 2
-#: Lines below a row start at most this far in.
+#: Maximum indentation of the lines below a row.
 INDENT = 8
 _GAP: Span = (" " * GAP, "")
 #: Indentation where only the row under the cursor has lines below it.
 OPENED = 4
 #: Panes narrower than this use a column's ``narrow`` width.
 NARROW = 100
-#: A column whose content is cut in the middle or at the start (names, images) takes spare cells, and gives them.
+#: Minimum width of flexible columns: those cut in the middle or at the start (names, images) grow and shrink.
 MIN_WIDTH = 8
 
 
 class Slot(NamedTuple):
-    """A column as it stands in a list."""
+    """A column with its position and width."""
 
     column: Column[Any]
     x: int
@@ -38,9 +38,11 @@ class Slot(NamedTuple):
 
 
 def place_columns(spec: TableSpec[Any], cells: int, wide: bool, first: str = "") -> tuple[Slot, ...]:
-    """The columns that fit into ``cells``: from the width alone, never from content. Wide ones go first, then by
-    ``drop``, those of the group of the column ``first`` after all others, and itself last; columns that are never
-    dropped shrink at last."""
+    """Returns the columns that fit into ``cells``, based on the width alone, never on content.
+
+    Wide columns are dropped first, then others by ``drop``, then those in the group of column ``first``, and that one
+    last. Columns that are never dropped shrink as a last resort.
+    """
     group = next((column.group for column in spec.columns if column.id == first), "")
     room = cells - LEFT - RIGHT
     narrow = cells < NARROW
@@ -75,8 +77,10 @@ def place_columns(spec: TableSpec[Any], cells: int, wide: bool, first: str = "")
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Gives spare cells to the column that takes the rest, else to names and images up to twice their width; takes
-    missing ones from the same, in that order."""
+    """Gives spare cells to the fill column, else to names and images up to twice their width.
+
+    Missing cells are taken from the same columns, in that order.
+    """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.cut != "r" and column.width]
     if spare > 0 and rest:
@@ -101,8 +105,9 @@ def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> li
 
 
 def head_line(slots: Sequence[Slot], sort: str, up: bool) -> Line:
-    """The head: titles in muted capitals; the column the user sorts by in the accent, its arrow behind the title,
-    in the gap if need be."""
+    """Returns the header: muted uppercase titles, with the sort column in the accent colour and followed by an
+    arrow.
+    """
     out: list[Span] = []
     at = 0
     for column, x, size in slots:
@@ -123,7 +128,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
 
     @cached_property
     def plain_line(self) -> Line:
-        """Its first line where it has neither cursor nor mark, and nothing has just changed."""
+        """Its first line without cursor, mark or change highlight."""
         return first_line(self, (" ", ""), (" ", ""), "", "", frozenset())
 
 
@@ -133,8 +138,9 @@ def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
 
 
 def under_room(spec: TableSpec[Any], slots: Sequence[Slot], cells: int) -> tuple[int, int]:
-    """Start and width of lines below a row: from the second column (behind a wide first one from
-    a little way in) to the right margin."""
+    """Returns the start and width of the lines below a row: from the second column, at most ``INDENT``, to the
+    margin.
+    """
     x = OPENED if expands_on_cursor(spec, cells) else min(slots[1].x, INDENT) if len(slots) > 1 else LEFT + GAP
     return x, max(1, cells - x - RIGHT)
 
@@ -157,8 +163,11 @@ def under_lines(
 
 
 def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
-    """Lines that rows take at a width; where only the row under the cursor is open as many as with the longest one,
-    so that nothing below the list moves with the cursor."""
+    """Returns the lines that rows need at a width.
+
+    If only the cursor row is expanded, room is reserved for the tallest, so that nothing below the list moves with the
+    cursor.
+    """
     slots = place_columns(spec, cells, False)
     below = [len(under_lines(spec, row, ctx, slots, cells)) for row in rows]
     return len(below) + (max(below, default=0) if expands_on_cursor(spec, cells) else sum(below))
@@ -172,7 +181,10 @@ def render(
     cells: int,
     measured: RenderedRow | None = None,
 ) -> RenderedRow:
-    """Renders a row from its spec. ``measured`` is the row before new figures came, which are in columns of a group."""
+    """Renders a row from its spec.
+
+    ``measured`` is the row from before new metrics arrived; only the grouped (metric) columns are then rendered again.
+    """
     style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
     for column, _, size in slots:
@@ -209,8 +221,10 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """A row's first line whole: cursor bar, mark, cells. ``name`` is the style of the first column's text (empty:
-    its own), ``loud`` the attribute of the cells ``which`` that changed a moment ago."""
+    """Returns a row's complete first line: cursor bar, mark, cells.
+
+    ``name`` overrides the style of the first column; ``highlight`` is the attribute for the recently ``changed`` cells.
+    """
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):
         if index:
@@ -224,14 +238,14 @@ def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: 
 
 
 def heading_lines(text: str, blank: bool) -> tuple[Line, ...]:
-    """A group's heading: what stands behind two spaces is a remark, ``faint``."""
+    """Returns a group's heading; text after two spaces is a remark, shown in ``faint``."""
     title, space, remark = text.partition("  ")
     line: Line = (("  ", ""), (title, "muted bold"), (space, ""), (remark, "faint"))
     return ((), line) if blank else (line,)
 
 
 def skeleton_line(slots: Sequence[Slot], row: int) -> Line:
-    """A grey bar per cell for a row that is not there yet; lengths differ, so that it looks like a list."""
+    """Returns a placeholder row of grey bars; their lengths vary so that it looks like a list."""
     out: list[Span] = []
     at = 0
     for index, slot in enumerate(slots):

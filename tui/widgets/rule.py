@@ -50,9 +50,11 @@ class TitleRule(CachedWidget):
         warn: bool | None = None,
         joints: Mapping[int, str] | None = None,
     ) -> None:
-        """Sets what is given. The rule makes unstyled spans of the left text bold ``strong`` when active and
-        ``muted`` else, those of the right one ``muted``. ``warn`` draws the line in ``warn`` (stale panes). Nothing is
-        drawn again if nothing changed."""
+        """Updates the given parts, and redraws only on a change.
+
+        Unstyled spans on the left are bold ``strong`` when active and ``muted`` otherwise; those on the right are
+        ``muted``. ``warn`` draws the line in ``warn``, for stale panes.
+        """
         old = self._title
         title = _Title(
             old.left if left is None else left,
@@ -71,7 +73,6 @@ class TitleRule(CachedWidget):
         return self._title.active
 
     def render_line(self, y: int) -> Strip:
-        """Paints the row."""
         title, width = self._title, self.size.width
         row = rule_line(title.left, title.right, width, title.active, title.warn, dict(title.joints))
         return painter_of(self).strip(row, width)
@@ -96,6 +97,5 @@ class VLine(CachedWidget):
             self.refresh()
 
     def render_line(self, y: int) -> Strip:
-        """Paints one cell."""
         char = self._joints.get(y, "│")
         return painter_of(self).strip(((char * self.size.width, "line"),), self.size.width)

@@ -1,4 +1,4 @@
-"""Widgets that scroll lines by themselves: window, wheel and scroll bar."""
+"""Base class of widgets that do their own scrolling: viewport, mouse wheel and scroll bar."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from textual import events
 from tui.widgets.cached import CachedWidget
 from tui.widgets.scroll import Scroll
 
-#: Lines per turn of the wheel.
+#: Lines per mouse wheel step.
 WHEEL = 3
 #: Steps of the scrolling actions, as ``move`` of lists and texts takes them.
 MOVES = {
@@ -25,7 +25,7 @@ MOVES = {
 
 
 def page(step: str, height: int) -> int | None:
-    """Lines that a step moves by (``up down page-up page-down half-up half-down``); ``None`` for other words."""
+    """Returns the lines that a step (``up down page-up page-down half-up half-down``) moves by, else ``None``."""
     sizes: Sequence[tuple[str, int]] = (("", 1), ("page-", max(1, height - 1)), ("half-", max(1, height // 2)))
     for prefix, size in sizes:
         if step == f"{prefix}up":
@@ -36,10 +36,10 @@ def page(step: str, height: int) -> int | None:
 
 
 class Scrolled(CachedWidget):
-    """A widget with a window over lines and a scroll bar of one cell at its right edge, drawn only when needed."""
+    """Widget with a viewport and a one-cell scroll bar at its right edge, drawn only when needed."""
 
     BAR_TOP = 0
-    """The row of the widget where the window starts."""
+    """Row of the widget where the viewport starts."""
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
@@ -48,11 +48,11 @@ class Scrolled(CachedWidget):
         self._dragging = False
 
     def _line_count(self) -> int:
-        """Number of lines that the window scrolls over."""
+        """Returns the total number of lines."""
         raise NotImplementedError
 
     def _scrolled(self) -> None:
-        """The window was moved by hand: draw."""
+        """Redraws after the user has scrolled."""
         raise NotImplementedError
 
     def _on_bar(self, x: int) -> bool:
@@ -68,29 +68,26 @@ class Scrolled(CachedWidget):
         self._scrolled()
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
-        """The scroll bar is taken."""
+        """Starts dragging the scroll bar."""
         if self._on_bar(event.x) and event.y >= self.BAR_TOP:
             self._dragging = True
             self.capture_mouse()
             self._drag(event.y)
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
-        """… and dragged."""
         if self._dragging:
             self._drag(event.y)
 
     def on_mouse_up(self) -> None:
-        """… and let go."""
         if self._dragging:
             self._dragging = False
             self.release_mouse()
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
-        """The wheel moves the lines; a cursor stays on its object."""
+        """Scrolls the view; the cursor stays on its object."""
         event.stop()
         self._wheel(WHEEL)
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
-        """The same upwards."""
         event.stop()
         self._wheel(-WHEEL)

@@ -25,11 +25,11 @@ from tui.widgets.rows import Slot
 from tui.widgets.scrolling import Scrolled, page
 from tui.widgets.table_layout import Painted, TableLayout, TableLook
 
-#: Seconds after a key during which rows keep their places.
+#: Seconds after a key press during which rows are not reordered.
 HOLD = 2.0
-#: Share of the time that sorting by new figures may take: that of 10,000 rows is felt.
+#: Maximum share of time spent sorting by new metrics: sorting 10,000 rows is noticeable.
 SORT_TIME_SHARE = 0.04
-#: Seconds for which a row that got the cursor by itself is no target of a key.
+#: Seconds during which keys do not act on a row that the cursor moved to automatically.
 JUMP_GUARD = 0.5
 
 
@@ -39,13 +39,13 @@ def _listed(ctx: RenderContext | None, kinds: frozenset[Kind]) -> bool:
 
 
 class ResourceTable(Scrolled, can_focus=True):
-    """A list on the screen. Keys are methods (:meth:`move`, :meth:`mark`, …): the frame binds them."""
+    """Table of resources. The frame binds keys to its methods (:meth:`move`, :meth:`mark`, …)."""
 
     DEFAULT_CSS = "ResourceTable { width: 1fr; height: 1fr; }"
     BAR_TOP = 1
 
     class RowHighlighted(Message):
-        """The cursor came to another object (``None``: no rows)."""
+        """The cursor moved to another object (``None``: no rows)."""
 
         def __init__(self, key: Key | None) -> None:
             super().__init__()
@@ -59,7 +59,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self.key = key
 
     class Sorted(Message):
-        """Sorted by another column or the other way round, by key or by a click on the head."""
+        """The sort column or direction changed, by a key or a click on the header."""
 
         def __init__(self, column: str, reverse: bool) -> None:
             super().__init__()
@@ -67,7 +67,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self.reverse = reverse
 
     class Counted(Message):
-        """``shown``, ``total`` or the marks changed: the title is old."""
+        """``shown``, ``total`` or the marks changed, so the title needs updating."""
 
     def __init__(
         self,
@@ -81,7 +81,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._clock = clock
         self._look = TableLook()
         self._explain: Callable[[Iterable[Any], RenderContext], str] = lambda rows, ctx: ""
-        """Values that a filter could have named, for a list in which nothing matches."""
+        """Suggests filter values when nothing matches."""
         self._connecting: bool | None = None
         self._wide: bool | None = None
         self._screen: list[Painted] = []
@@ -89,11 +89,11 @@ class ResourceTable(Scrolled, can_focus=True):
         self._next_sort_at = float("-inf")
         """When the whole list may be sorted again."""
         self._jumped = float("-inf")
-        """When the cursor of a list that nobody touched went to another first row."""
+        """When the cursor last moved automatically."""
         self._fits = (0, 0, False)
         """Width, height and wide columns that the table was laid out for."""
         self._posted: tuple[Key | None, int, int, int] = (None, 0, 0, 0)
-        """Cursor, shown, total and marks as the last messages had them."""
+        """Cursor, shown, total and marks as of the last posted messages."""
         self._highlight_timer: Timer | None = None
         self._settle_timer: Timer | None = None
         self._set_layout(TableLayout(spec, location))
@@ -105,8 +105,7 @@ class ResourceTable(Scrolled, can_focus=True):
     # Rows
 
     def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
-        """Another list in the same widget: sort, faults and cursor are taken from ``place``; marks and filter are
-        forgotten."""
+        """Shows another list. Sort order, faults-only and cursor come from ``location``; marks and filter are reset."""
         old = self._table
         self._set_layout(TableLayout(spec, location))
         self._table.rendered = old.rendered
@@ -116,7 +115,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self.update(ctx)
 
     def update(self, ctx: RenderContext, changes: Changes | None = None) -> None:
-        """The new state; ``changes`` ``None`` projects all rows anew, else only those it touches."""
+        """Updates the rows that ``changes`` affects, or all rows if it is ``None``."""
         model = self._table.model
         hold = self._clock() - self._last_key < HOLD
         self._apply(lambda: model.set(ctx, hold) if changes is None else model.update(ctx, changes, hold))
@@ -124,13 +123,16 @@ class ResourceTable(Scrolled, can_focus=True):
             self._settle()
 
     def tick(self, now: float) -> None:
-        """Time has passed (call once a second): visible rows whose ages changed are drawn again."""
+        """Redraws visible rows whose ages changed. Call once a second."""
         if self._table.tick(now):
             self._sync()
 
     def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
-        """New figures of CPU, memory, network and disk: draws the visible rows again. ``again`` also sorts and
-        filters, where that rests on them: once no key came for a while, and a ``SHARE`` of the time at most."""
+        """Redraws the visible rows with new CPU, memory, network and disk metrics.
+
+        ``resort`` also reapplies sorting and filters that depend on them, once input is idle and within
+        ``SORT_TIME_SHARE``.
+        """
         self._table.tick(ctx.now, ctx)
         if resort or self._table.first:
             model = self._table.model
@@ -149,8 +151,11 @@ class ResourceTable(Scrolled, can_focus=True):
         *,
         within: Predicate | None = None,
     ) -> None:
-        """Shows only rows for which ``predicate`` holds; for the empty list ``text`` is how it was typed, and
-        ``explain`` names values that would match a row. ``within`` see ``TableModel.filter_by``."""
+        """Shows only rows that match ``predicate``.
+
+        If none does, ``text`` (the typed filter) and the suggestions from ``explain`` are shown. For ``within``, see
+        ``TableModel.filter_by``.
+        """
         self._explain = explain
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
         self._apply(lambda: Delta(moved=self._table.model.filter_by(predicate, within)), by_user=True)
@@ -161,8 +166,11 @@ class ResourceTable(Scrolled, can_focus=True):
             self._apply(lambda: Delta(moved=self._table.model.faults_only(on)), by_user=True)
 
     def set_state(self, *, notice: Sequence[Line] = (), stale: bool = False, connecting: bool | None = None) -> None:
-        """``notice`` stands in place of rows (why nothing can be shown), ``stale`` draws all muted, ``connecting``
-        grey bars for rows that are still to come (``None``: while a kind that the list needs was never listed)."""
+        """Sets the display state.
+
+        ``notice`` replaces the rows and says why nothing can be shown. ``stale`` mutes everything. ``connecting`` shows
+        placeholder rows; if ``None``, until all kinds that the list needs have been listed.
+        """
         new_look = replace(self._look, notice=tuple(notice), stale=stale)
         if (new_look, connecting) != (self._look, self._connecting):
             self._look, self._connecting = new_look, connecting
@@ -170,7 +178,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def wide(self) -> bool:
-        """True while wide columns are shown; unless chosen, from a width of 200 on."""
+        """True while wide columns are shown; by default from a width of 200."""
         return self.app.size.width >= WIDE if self._wide is None else self._wide
 
     @wide.setter
@@ -188,12 +196,12 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def rows_rendered(self) -> int:
-        """Rows rendered from their spec since the start; tests count with it."""
+        """Number of rows rendered so far, for tests."""
         return self._table.rendered
 
     @property
     def keys(self) -> Sequence[Key]:
-        """The rows shown, from the top."""
+        """Keys of the rows shown, from the top."""
         return self._table.model.order
 
     @property
@@ -204,11 +212,11 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def rows_in_scope(self) -> Collection[Any]:
-        """The rows in the place's scope, hidden or not."""
+        """All rows in the location's scope, including hidden ones."""
         return self._table.model.rows.values()
 
     def row_of(self, key: Key) -> Any | None:
-        """The row of an object in scope, hidden or not; ``None`` where it is gone."""
+        """Returns the row of an object in scope, even if hidden; ``None`` if it no longer exists."""
         return self._table.model.rows.get(key)
 
     @property
@@ -218,12 +226,12 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def total(self) -> int:
-        """Rows in the place's scope."""
+        """Number of rows in the location's scope."""
         return len(self._table.model.rows)
 
     @property
     def sort(self) -> tuple[str, bool]:
-        """Column id (empty: the list's own order) and whether it is the other way round."""
+        """Column ID (empty for the default order) and whether the order is reversed."""
         return self._table.model.sort, self._table.model.reverse
 
     @property
@@ -240,14 +248,16 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def cursor_row(self) -> Any | None:
-        """Its row."""
+        """The row under the cursor."""
         model = self._table.model
         return None if model.cursor is None else model.rows.get(model.cursor)
 
     @property
     def left_key(self) -> Key | None:
-        """The object that the cursor is on, was on until it went, or goes to when it comes; none where it stays on the
-        first row, whatever that is."""
+        """Key to restore the cursor to: its current, vanished or pending object.
+
+        ``None`` if the cursor simply stays on the first row.
+        """
         table = self._table
         return None if table.spec.follows and not table.moved_by_user else table.model.cursor_to_restore
 
@@ -263,15 +273,17 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """The marked objects that are shown, in their order, else the one under the cursor: none where that went by
-        itself, or came there a moment ago."""
+        """The visible marked objects in order, else the one under the cursor.
+
+        Empty if that one vanished, or if the cursor has only just jumped to it.
+        """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
         return self._table.model.targets()
 
     @property
     def no_targets_reason(self) -> str:
-        """Why there are no targets, as a sentence part."""
+        """Why there are no targets, as a sentence fragment."""
         model = self._table.model
         if model.marks:
             return f"what is marked is hidden ({len(model.marks)})"
@@ -281,12 +293,12 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def no_row_reason(self) -> str:
-        """Why no row is under the cursor, as a sentence part."""
+        """Why no row is under the cursor, as a sentence fragment."""
         gone = self._table.model.lost is not None
         return f"{self._table.lost}; move the cursor first" if gone else "no row is under the cursor"
 
     def move(self, step: str) -> None:
-        """Cursor: ``up down page-up page-down half-up half-down home end``; other words raise ``LookupError``."""
+        """Moves the cursor by ``up down page-up page-down half-up half-down home end``; else raises ``LookupError``."""
         table = self._table
         count = len(table.model.order)
         by = {"home": -count, "end": count}.get(step)
@@ -300,7 +312,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._moved()
 
     def _lines_as_rows(self, by: int) -> int:
-        """Rows of a page, where rows have several lines."""
+        """Converts a distance in lines to rows, for rows with several lines."""
         table = self._table
         index = table.model.index(table.model.cursor)
         line = min(max(table.row_lines.top(index) + by, 0), table.row_lines.lines - 1)
@@ -308,17 +320,17 @@ class ResourceTable(Scrolled, can_focus=True):
         return rows or (1 if by > 0 else -1)
 
     def move_to(self, key: Key) -> None:
-        """Cursor to an object; one that is not shown is taken as soon as it comes."""
+        """Moves the cursor to an object, or as soon as it appears."""
         self._table.model.move_to(key)
         self._moved()
 
     def follow(self, key: Key) -> None:
-        """Cursor to the successor of a row that went. Keys act on it only once it could be seen."""
+        """Moves the cursor to the successor of a vanished row. Keys act on it only after ``JUMP_GUARD`` seconds."""
         self.move_to(key)
         self._jumped = self._clock()
 
     def _moved(self) -> None:
-        """The cursor was moved by hand."""
+        """Handles a cursor move by the user."""
         self._jumped = float("-inf")
         self._last_key = self._clock()
         self._table.moved_by_user = True
@@ -331,8 +343,10 @@ class ResourceTable(Scrolled, can_focus=True):
             self.post_message(self.RowSelected(self.cursor_key))
 
     def sort_by(self, column: str, reverse: bool | None = None) -> None:
-        """Sorts; the same column again turns round. ``""`` is the list's own order. Columns that do not sort raise
-        ``LookupError``."""
+        """Sorts by a column; the same column again reverses the order, and ``""`` is the default order.
+
+        Raises ``LookupError`` for columns that cannot be sorted.
+        """
         model = self._table.model
         is_reversed = (column == model.sort and not model.reverse) if reverse is None else reverse
         self._apply(lambda: Delta(moved=model.sort_by(column, is_reversed)), by_user=True)
@@ -341,7 +355,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self.post_message(self.Sorted(column, is_reversed))
 
     def mark(self) -> None:
-        """Marks or unmarks the row under the cursor and goes one down."""
+        """Toggles the mark of the row under the cursor and moves down."""
         self._table.model.mark()
         self.move("down")
 
@@ -351,19 +365,17 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def unmark(self, keys: Collection[Key]) -> None:
-        """Takes the marks of some rows away."""
         for key in keys:
             self._table.model.marks.pop(key, None)
         self._sync()
 
     def clear_marks(self) -> None:
-        """Takes all marks away."""
         self._table.model.marks.clear()
         self._table.model.marks_lost = False
         self._sync()
 
     def on_click(self, event: events.Click) -> None:
-        """A row takes the cursor (with ctrl a mark too, twice enters it); a title sorts."""
+        """Moves the cursor to a row (ctrl also marks it, a double click opens it), or sorts by a column title."""
         key = self._table.row_at(event.y)
         if event.y == 0 and self._table.model.order:
             slot = next((one for one in self.column_layout if one.x <= event.x < one.x + one.width + 1), None)
@@ -371,7 +383,7 @@ class ResourceTable(Scrolled, can_focus=True):
                 self.sort_by(slot.column.id)
         elif key is not None and not self._on_bar(event.x):
             if event.chain == 2 and not event.ctrl:
-                # The first click has chosen the row: another one may be there by now.
+                # The first click chose the row; another one may be at that position by now.
                 self.select()
                 return
             self.move_to(key)
@@ -382,8 +394,10 @@ class ResourceTable(Scrolled, can_focus=True):
     # Changing
 
     def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
-        """Changes the model; the cursor's row keeps its line of the screen where that can be. ``chosen``: somebody
-        wants other rows or another order, and the cursor stays on its object."""
+        """Changes the model, keeping the cursor's row on the same screen line if possible.
+
+        With ``by_user``, the user changed the filter or order, and the cursor stays on its object.
+        """
         table = self._table
         anchor, model = table.anchor(), table.model
         cursor, first = model.cursor, model.order[0] if model.order else None
@@ -400,8 +414,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def _settle(self) -> None:
-        """Rows that were held in their places go where they sort, once no key came for a while, and no more often than
-        ``SHARE`` allows."""
+        """Sorts rows that were held in place, once input is idle and within ``SORT_TIME_SHARE``."""
         self._settle_timer = None
         started = self._clock()
         wait = max(self._last_key + HOLD, self._next_sort_at) - started
@@ -434,7 +447,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._post_changes()
 
     def _compose_screen(self, now: float) -> None:
-        """All lines as they should be."""
+        """Lays out all screen lines."""
         table = self._table
         model, ctx = table.model, table.model.ctx
         connecting = not _listed(ctx, table.spec.needs) if self._connecting is None else self._connecting
@@ -466,7 +479,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self.post_message(self.Counted())
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Paints. A size that is new is taken here: rows stand in the first picture of it, not in the next one."""
+        """Applies a new size before painting, so that the first frame at that size is already correct."""
         if self._fits != self._measure():
             self._fit()
             self._compose_screen(self._clock())
@@ -483,7 +496,7 @@ class ResourceTable(Scrolled, can_focus=True):
         return self.size.width, self.size.height, self.wide
 
     def _fit(self) -> None:
-        """Another width is another set of columns."""
+        """Lays out the columns for the current size."""
         self._strips.clear()
         self._fits = self._measure()
         self._table.resize(*self._fits)
@@ -500,11 +513,11 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def on_mount(self) -> None:
-        """Posts what was set before it ran."""
+        """Posts changes made before it was mounted."""
         self._sync()
 
     def watch_has_focus(self, has_focus: bool) -> None:
-        """The cursor's row is bright where the keys go, and pale elsewhere."""
+        """Draws the cursor row bright with focus, and dim without."""
         super().watch_has_focus(has_focus)
         if self.is_running:
             self._sync()

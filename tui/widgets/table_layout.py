@@ -1,4 +1,4 @@
-"""Lines of a list on screen, from its model, scrolling and rendered rows. No Textual."""
+"""Computes the screen lines of a table from its model, scroll position and rendered rows. Independent of Textual."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from tui.widgets import rows
 from tui.widgets.row_lines import RowLines
 from tui.widgets.scroll import Scroll
 
-#: A line of the screen and the style below it.
+#: A screen line and its base style.
 Painted = tuple[Line, str]
 
-#: Seconds a changed cell stays loud.
+#: Seconds that a changed cell stays highlighted.
 HIGHLIGHT_SECONDS = 1.0
-#: Seconds after which a row with nothing that moves is looked at again, at most.
+#: Maximum seconds between checks of a row that does not change.
 MAX_TICK_INTERVAL = 15.0
 #: Minimum width for a blank line above headings, where rows have several lines.
 SPACED_HEADINGS_WIDTH = 100
@@ -45,13 +45,13 @@ class TableLook(Struct, frozen=True):
     notice: Sequence[Line] = ()
     filter_text: str = ""
     hint: str = ""
-    """Values that the filter could have named, where nothing matches."""
+    """Suggested filter values, shown when nothing matches."""
     highlight: str = "bold"
-    """Attribute of cells that changed a moment ago."""
+    """Text attribute of recently changed cells."""
 
 
 class TableLayout:
-    """List on ``width`` × ``height`` cells: a head, the rows, pinned lines at the foot."""
+    """Table of ``width`` × ``height`` cells: a header, the rows, and pinned footer lines."""
 
     def __init__(self, spec: TableSpec[Any], location: Location) -> None:
         self.spec = spec
@@ -65,9 +65,9 @@ class TableLayout:
         """Whether the cursor was ever moved: an untouched list stays at its start."""
         self._wide = False
         self.first = ""
-        """The column that the list is sorted by, where that is one of a group."""
+        """The sort column, if it belongs to a group."""
         self._opened: Key | None = None
-        """The row that was laid out with the lines below it, where only the one under the cursor has them."""
+        """The row that is expanded, if only the one under the cursor is."""
         self._blocks: dict[Key, rows.RenderedRow] = {}
         self._before: dict[Key, rows.RenderedRow] = {}
         self._under: dict[Key, int] = {}
@@ -76,14 +76,14 @@ class TableLayout:
         self._headings: dict[int, tuple[Line, ...]] = {}
         self._foot: tuple[Line, ...] = ()
         self.lost = ""
-        """The fate of the row that had the cursor, as part of a sentence; empty while the cursor is on a row."""
+        """What happened to the row that had the cursor, as a sentence fragment; empty while the cursor is on a row."""
         self._end: tuple[Line, ...] = ()
-        """Lines behind the last row."""
+        """Lines after the last row."""
 
     # Size and rows
 
     def resize(self, width: int, height: int, wide: bool) -> None:
-        """Another size, or wide columns on or off."""
+        """Changes the size, or turns wide columns on or off."""
         if (width, wide) != (self.width, self._wide):
             self._blocks.clear()
             self._under.clear()
@@ -93,8 +93,11 @@ class TableLayout:
         self.reveal()
 
     def anchor(self) -> tuple[Key | None, int]:
-        """Row that keeps its position on screen: the cursor's if visible, or the one above where that went; else
-        the first row that is. A list that is sorted by a figure stays at its start: nobody is busy out of sight."""
+        """Returns the row that keeps its screen position, and its line.
+
+        That is the cursor's row if visible (the one above it if it vanished), else the first visible row. A list sorted
+        by a metric stays at its top, so that the busiest rows remain in view.
+        """
         model, scroll = self.model, self.scroll
         if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):
             return None, 0
@@ -109,7 +112,7 @@ class TableLayout:
         return None, 0
 
     def changed(self, delta: Delta, anchor: tuple[Key | None, int]) -> None:
-        """The model was updated; ``anchor`` is from before."""
+        """Applies a model update; ``anchor`` is from before the update."""
         by = self.model.sort or next(iter(self.spec.order), "")
         first = next((column.id for column in self.spec.columns if column.id == by and column.group), "")
         if first != self.first:
@@ -135,7 +138,7 @@ class TableLayout:
             self._pin_foot()
 
     def relayout(self, anchor: tuple[Key | None, int]) -> None:
-        """Counts lines anew and keeps the anchor on its line of the screen as far as that goes."""
+        """Recounts the lines, keeping the anchor on its screen line if possible."""
         model, spec = self.model, self.spec
         self._pin_foot()
         spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.under is not None
@@ -159,7 +162,7 @@ class TableLayout:
         self.scroll.clamp(self.row_lines.lines)
 
     def _placeholder_lines(self) -> tuple[Line, ...]:
-        """The line that stands where the row under the cursor was until it went."""
+        """Returns the line that replaces the cursor's row after it has vanished."""
         lost = self.model.lost
         if lost is None:
             self.lost = ""
@@ -174,7 +177,7 @@ class TableLayout:
         return ((("▌", "muted"), (" ", ""), (self.lost, "muted")),) if self.model.order else ()
 
     def _taller(self, delta: Delta) -> bool:
-        """True if a changed row has another number of lines."""
+        """True if a changed row now has a different number of lines."""
         if self.spec.under is None:
             return False
         line_counts = self._under
@@ -211,13 +214,13 @@ class TableLayout:
         # An empty list keeps room for its message only.
         max_lines = max(0, self.height // 3, 0 if self.model.order else self.height - _MESSAGE)
         if 0 < max_lines < len(pinned):
-            # Nothing is left out unsaid.
+            # Say how many lines were omitted.
             pinned[max_lines - 1 :] = [(("  ", ""), (f"and {len(pinned) - max_lines + 1} more", "muted"))]
         self._foot = tuple(pinned[:max_lines])
         self.scroll.height = max(0, self.height - 1 - len(self._foot))
 
     def reveal(self) -> None:
-        """Scrolls as little as possible so that the cursor's row is seen whole, with the heading above it."""
+        """Scrolls as little as possible to show the cursor's whole row and the heading above it."""
         other = self._opened != self.model.cursor and rows.expands_on_cursor(self.spec, self.width)
         if other or (self.lost and self.model.lost is None):
             self.relayout(self.anchor())
@@ -267,8 +270,10 @@ class TableLayout:
         return block
 
     def tick(self, now: float, measured: RenderContext | None = None) -> bool:
-        """Looks at visible rows again for what time changes, each at its own pace; answers whether any differs.
-        ``measured`` is a state with new figures, for which all are looked at."""
+        """Rerenders visible rows for time-dependent cells, each at its own interval; returns whether any changed.
+
+        ``measured`` is a context with new metrics, for which all visible rows are rerendered.
+        """
         model = self.model
         if model.ctx is None:
             return False
@@ -300,13 +305,13 @@ class TableLayout:
         return differs or taller
 
     def expire_highlights(self, clock: float) -> float | None:
-        """Forgets cells whose second is over; answers when the next one is."""
+        """Removes expired highlights, and returns when the next one expires."""
         for key in [key for key, (_, until) in self._highlights.items() if until <= clock]:
             del self._highlights[key]
         return min((until for _, until in self._highlights.values()), default=None)
 
     def screen(self, view: TableLook, clock: float) -> list[Painted]:
-        """All lines from the head to the foot. Rows that were rendered before are not rendered again."""
+        """Returns all lines from the header to the footer, reusing rows that were already rendered."""
         body: list[Painted]
         head: Line = ()
         if view.notice:
@@ -366,7 +371,7 @@ class TableLayout:
         return [*out, *((line, "") for line in self._end)]
 
     def _empty(self, view: TableLook) -> list[Painted]:
-        """Why there are no rows, in the middle."""
+        """Returns a centred message that explains why there are no rows."""
         empty_message, ctx = self.spec.empty_override, self.model.ctx
         title, hint = (empty_message(ctx) if empty_message is not None and ctx is not None else None) or self.spec.empty
         hidden = len(self.model.rows)

@@ -1,4 +1,4 @@
-"""Values of flags that no engine takes, that it takes and cannot run, or that it drops because it is older."""
+"""Checks for flag values that the engine rejects, accepts but cannot run, or silently drops because it is too old."""
 
 from __future__ import annotations
 
@@ -28,20 +28,20 @@ SIGNALS = (
 )
 _MIB = 1 << 20
 _SIGNAL = re.compile(r"(?:SIG)?(?:RTMIN(?:\+\d{1,2})?|RTMAX(?:-\d{1,2})?)\Z|[1-9]\d?\Z", re.IGNORECASE)
-#: Kernel parameters that each container has its own of.
+#: Namespaced kernel parameters.
 SYSCTLS = re.compile(
     r"(?:net|fs\.mqueue)\.|kernel\.(?:msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced)\Z"
 )
 
 
 def capability(text: str) -> str:
-    """A capability's name as the engine wants it: ``CAP_NET_ADMIN``."""
+    """Normalizes a capability name to the engine's form: ``CAP_NET_ADMIN``."""
     name = text.strip().upper()
     return name if name in ("ALL", "RESET") or name.startswith("CAP_") else f"CAP_{name}"
 
 
 def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
-    """Checks each flag by itself, then those that go together."""
+    """Checks each flag on its own, then combinations of flags."""
     yield from _versions(options, table, api_version)
     yield from _choices(options, table)
     yield from _ranges(options, table)
@@ -66,14 +66,14 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
 def check_api_version(
     feature: str, since: str, api_version: str, flag: str, instead: str = "leave it out"
 ) -> Iterator[Diagnostic]:
-    """The CLI's words for what the engine's API version does not have."""
+    """Yields the CLI's error for a feature that the engine's API version does not support."""
     if newer(since, api_version):
         message = f'"{feature}" requires API version {since}, but the Docker daemon API version is {api_version}'
         yield error(message, flag, f"{instead}, or use a newer engine")
 
 
 def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
-    """Flags that are newer than the engine and that the CLI sends all the same."""
+    """Checks for flags that the engine is too old for but the CLI sends anyway."""
     for name in options:
         for since in (table[name].since, table[name].real_since):
             yield from check_api_version(f"--{name}", since, api_version, name)
@@ -84,17 +84,17 @@ def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterato
 
 
 def _choices(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
-    """The CLI sends any word; the engine refuses those it does not know."""
+    """Checks enumerated values, which the CLI passes through unchecked and the engine rejects."""
     for name, values in options.items:
         choices = table[name].choices
         if name in ("isolation", "mode"):
-            continue  # one is for Windows only, the other is refused before
+            continue  # isolation is Windows-only; mode has already been validated
         for text in values:
             if choices and text and text.lower() not in choices:
                 yield error(f'invalid {name.replace("-", " ")}: "{text}"', name, ", ".join(choices))
 
 
-#: Durations that the engine wants to be zero or more.
+#: Durations that must not be negative.
 _DURATION_FLAGS = (
     *("update-delay", "update-monitor", "rollback-delay", "rollback-monitor"),
     *("restart-delay", "restart-window", "stop-grace-period"),
@@ -104,7 +104,7 @@ _DURATION_FLAGS = (
 def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
     values: dict[str, float] = {}
     for name in options:
-        with suppress(BadValue):  # reported where the flag is read
+        with suppress(BadValue):  # reported when the flag is parsed
             value = table[name].type.parse(options.text(name))
             if isinstance(value, int | float):
                 values[name] = value

@@ -1,6 +1,6 @@
-"""Registry credentials as the docker CLI keeps them: ``config.json``, credential helpers and ``DOCKER_AUTH_CONFIG``.
+"""Reads the docker CLI's registry credentials: ``config.json``, credential helpers and ``DOCKER_AUTH_CONFIG``.
 
-Credentials that cannot be read are an error: without any, the engine would say that there is no such image.
+Unreadable credentials are an error: without them, the engine would report that the image does not exist.
 """
 
 from __future__ import annotations
@@ -21,17 +21,19 @@ from backends.quoting import command_line
 _HUB = "https://index.docker.io/v1/"
 #: Sent where there are no credentials: base64 of ``{}``.
 ANONYMOUS = "e30="
-#: Answer of a helper without credentials for a registry (docker/docker-credential-helpers).
+#: What a helper prints when it has no credentials for a registry (docker/docker-credential-helpers).
 _NOT_FOUND = "credentials not found"
-#: Seconds; a helper may ask the user in a window of its own.
+#: In seconds; a helper may prompt the user in its own window.
 _HELPER_TIMEOUT = 60.0
 _FLAG = "with-registry-auth"
 
 
 def registry_auth(image: str) -> str:
-    """The value of ``X-Registry-Auth`` for an image: URL-safe base64 of the credentials for its registry. Asks a
-    credential helper where one is configured, which may take a moment; reads the files of the user we run as. Raises
-    ``BadCommand`` for credentials that cannot be read."""
+    """Returns the ``X-Registry-Auth`` value for an image: its registry's credentials as URL-safe base64.
+
+    Reads the current user's files and runs the credential helper if one is configured, which may block. Raises
+    ``BadCommand`` if the credentials cannot be read.
+    """
     registry = registry_of(image)
     server = _HUB if registry == "docker.io" else registry
     credentials, problem = _from_environment(server)
@@ -48,7 +50,7 @@ def registry_auth(image: str) -> str:
 
 
 def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None]:
-    """Credentials in ``DOCKER_AUTH_CONFIG`` (docker 28.3), which go before all others, and the error in it."""
+    """Returns (credentials, error) from ``DOCKER_AUTH_CONFIG`` (docker 28.3), which takes precedence."""
     text = os.environ.get("DOCKER_AUTH_CONFIG", "")
     try:
         auths = docker_config.fields(docker_config.value(text.encode("utf-8", "surrogateescape"))).get("auths")
@@ -61,7 +63,7 @@ def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None
 
 
 def _from_file(config: docker_config.DockerConfig, server: str) -> Mapping[str, str]:
-    """Credentials in ``auths``, whose keys may be URLs, as old versions of docker wrote them."""
+    """Returns credentials from ``auths``, whose keys may be URLs (written by old docker versions)."""
     named = server if server in config.auths else next((key for key in config.auths if _host(key) == server), "")
     entry = config.auths.get(named, {})
     if "damaged" in entry:

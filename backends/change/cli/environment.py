@@ -1,4 +1,4 @@
-"""The environment of a command besides the engine: variables, files, standard input, registry credentials."""
+"""What a command needs besides the engine: environment variables, files, standard input, registry credentials."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.change.cli.flag_error import refuse
 #: Registry credentials for an image reference as the value of ``X-Registry-Auth``.
 Credentials = Callable[[str], str]
 
-#: No more than this is read of a file or of standard input: no command accepts as much, and a device may have no end.
+#: Read limit for files and standard input: no command accepts this much, and a device may never reach EOF.
 MAX_INPUT_BYTES = 16 << 20
 
 
@@ -43,28 +43,28 @@ def _proxies() -> Mapping[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class CommandEnvironment:
-    """All that a command reads of this machine; tests replace it."""
+    """Everything that a command reads from this machine; tests replace it."""
 
     environ: Mapping[str, str] = field(default_factory=lambda: dict(os.environ), repr=False)
     read_file: Callable[[str], bytes] = _read
     """Raises ``OSError``."""
     folder: str = ""
-    """The current folder, for ``source=./data``; empty is the process's own."""
+    """The working directory, for ``source=./data``; empty means that of the process."""
     read_input: Callable[[], bytes] = _nothing
     """Standard input, for ``secret create NAME -`` and ``swarm unlock``."""
     credentials: Credentials = _stored_credentials
-    """May take a moment: asks a credential store where one is configured. Called on a thread."""
+    """May block on a credential store, so it is called on a thread."""
     proxies: Callable[[], Mapping[str, str]] = _proxies
-    """Variables for new containers in docker's ``config.json``: ``HTTP_PROXY``."""
+    """Proxy variables for new containers, from docker's ``config.json``: ``HTTP_PROXY``."""
     api_version: str = ""
-    """The engine's API version, where it is known: newer flags are refused."""
+    """The engine's API version, if known; flags that need a newer one are rejected."""
     state: str = ""
-    """Folder in which the last deploy of each stack is remembered; empty keeps it in memory (the demo)."""
+    """Directory that stores the last deploy of each stack; empty keeps it in memory (the demo)."""
     pending: frozenset[tuple[str, str]] = frozenset()
     """(noun, name) of secrets and configs that do not exist yet, but will when the command is sent."""
 
     def file(self, path: str, flag: str) -> bytes:
-        """Reads a file. Raises ``BadCommand`` with the CLI's words."""
+        """Reads a file. Raises ``BadCommand`` with the CLI's message."""
         try:
             return self.read_file(path)
         except OSError as error:
@@ -79,7 +79,7 @@ class CommandEnvironment:
             raise refuse(f"{path} is not a text file (UTF-8).", flag) from None
 
     def absolute(self, path: str) -> str:
-        """Makes a path relative to the current folder absolute."""
+        """Resolves a path against the working directory."""
         return os.path.normpath(os.path.join(self.folder or os.getcwd(), path))
 
 

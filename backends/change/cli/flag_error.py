@@ -13,11 +13,11 @@ from backends.state.wording import listing
 
 @dataclass(frozen=True, slots=True)
 class FilePosition:
-    """A place in a file that a command reads."""
+    """A position in a file that a command reads."""
 
     path: str
     line: int
-    """Counted from 1."""
+    """1-based."""
     column: int = 0
     text: tuple[str, ...] = field(default=(), repr=False)
     """The lines of the file."""
@@ -28,35 +28,35 @@ class FilePosition:
 
 @dataclass(frozen=True, slots=True)
 class FlagError:
-    """An error in one sentence, at its place in a line or its field in a form."""
+    """An error message with its position in a command line or its field in a form."""
 
     message: str
-    """The docker CLI's own words where it has some."""
+    """The docker CLI's own message, if it has one."""
     flag: str = ""
     """Name of the flag without dashes, or of the argument in capitals (``IMAGE``); empty for the line itself."""
     start: int = -1
-    """Offset in the typed text; -1 where there is none (a form, a missing argument)."""
+    """Offset in the typed text; -1 if there is none (a form, a missing argument)."""
     end: int = -1
     instead: str = ""
-    """Advice as a sentence part: ``such as 10s, 1m30s or 2h``."""
+    """Advice, as a sentence fragment: ``such as 10s, 1m30s or 2h``."""
     file: FilePosition | None = None
-    """Its place in a file that the command names."""
+    """Position in a file that the command refers to."""
 
     def at(self, start: int, end: int) -> FlagError:
-        """Returns it with a place in the text; one that has its place keeps it."""
+        """Returns a copy with the given position, unless the error already has one."""
         return self if self.start >= 0 else replace(self, start=start, end=end)
 
 
 class BadValue(ValueError):
-    """A value that cannot be read, with the reason in the docker CLI's words. Caught in this package."""
+    """A value that cannot be parsed, with the docker CLI's message. Caught within this package."""
 
     part = ""
-    """The part of the value that is wrong, as it stands there; empty is all of it."""
+    """The offending substring; empty means the whole value."""
 
 
 @contextmanager
 def part_of_value(part: str) -> Iterator[None]:
-    """Names the part of a value that is being read, for errors that do not name one themselves."""
+    """Attributes any ``BadValue`` raised in the block to ``part``, unless it already names one."""
     try:
         yield
     except BadValue as error:
@@ -65,7 +65,7 @@ def part_of_value(part: str) -> Iterator[None]:
 
 
 class BadCommand(Exception):
-    """A command that cannot be sent; carries its ``FlagError`` values to where they are returned."""
+    """A command that cannot be sent. Carries ``FlagError`` values up to the caller that returns them."""
 
     def __init__(self, *errors: FlagError) -> None:
         super().__init__(errors[0].message if errors else "")
@@ -73,12 +73,12 @@ class BadCommand(Exception):
 
 
 def refuse(message: str, flag: str = "", instead: str = "") -> BadCommand:
-    """The exception for one error."""
+    """Builds a ``BadCommand`` with a single error."""
     return BadCommand(FlagError(message, flag, instead=instead))
 
 
 def did_you_mean(name: str, candidates: Iterable[str]) -> str:
-    """``did you mean web?``, or the names that there are; a sentence part, empty where there is none."""
+    """Returns ``did you mean web?`` or a list of the candidates; empty if there are none."""
     names = sorted(set(candidates))
     near = get_close_matches(name, names, n=1, cutoff=0.6)
     return f"did you mean {near[0]}?" if near else listing(names, 6)

@@ -1,4 +1,4 @@
-"""Flags, each declared once for parser, renderer, form, help and completion; and their values in a request."""
+"""Flag declarations shared by the parser, renderer, forms, help and completion, and flag values in a request."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.change.cli.value_types import BOOL, BYTES, STRING, ValueType
 
 
 class Source(StrEnum):
-    """Source of the completions of a flag's value."""
+    """Where the completions for a flag's value come from."""
 
     NONE = ""
     CHOICES = "choices"
@@ -33,16 +33,16 @@ class Source(StrEnum):
     CAPABILITY = "capability"
     SIGNAL = "signal"
     ADDRESS = "address"
-    """Addresses and interfaces of the machine the engine is on."""
+    """Addresses and interfaces of the engine's host."""
     SUBNET = "subnet"
     """The next free subnets."""
     FILE = "file"
     ENVIRONMENT = "environment"
-    """Names of our own environment."""
+    """Variable names in this process's environment."""
 
 
 class Section(StrEnum):
-    """Sections of forms, in their order."""
+    """Form sections, in display order."""
 
     BASIC = "Basics"
     MODE = "Replicas and mode"
@@ -67,7 +67,7 @@ class Section(StrEnum):
     OPTIONS = "Driver options"
     SWARM = "Swarm"
     SENDING = "Sending"
-    """Flags about the command and not about the object: ``--detach``, registry credentials."""
+    """Flags that affect the command rather than the object: ``--detach``, registry credentials."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,16 +80,16 @@ class Flag:
     help: str
     section: Section
     part: Any = None
-    """Writes it into the object's spec and reads it back (``service.parts.SpecPart``)."""
+    """Writes the value to the object's spec and reads it back (``service.parts.SpecPart``)."""
     short: str = ""
     repeatable: bool = False
-    """Each use adds a value; else the last one counts."""
+    """If true, each use adds a value; otherwise the last one wins."""
     default: str = ""
-    """The value where it is not given, for people; nothing is sent for it. A comma may begin an explanation."""
+    """The default, for display only; it is never sent. An explanation may follow after a comma."""
     since: str = ""
-    """API version that brings it, as the CLI gates it; empty is any that we speak (1.24)."""
+    """Minimum API version, as enforced by the CLI; empty means any supported version (1.24)."""
     real_since: str = ""
-    """API version that brings it where the CLI does not gate: an older engine drops it in silence."""
+    """Minimum API version if the CLI does not enforce one: an older engine silently drops the flag."""
     source: Source = Source.NONE
     choices: tuple[str, ...] = ()
     secret: bool = False
@@ -101,33 +101,36 @@ class Flag:
 
     @property
     def is_bool(self) -> bool:
-        """A flag without a value means ``true``."""
+        """Whether the flag can be given without a value, meaning ``true``."""
         return self.type.name == "bool"
 
     @property
     def display_name(self) -> str:
-        """Its name in the CLI's messages: ``-p, --publish``."""
+        """The name as it appears in the CLI's messages: ``-p, --publish``."""
         return f"-{self.short}, --{self.name}" if self.short else f"--{self.name}"
 
 
 class FlagTable(dict[str, Flag]):
-    """The flags of one verb by name, in the order in which they are written."""
+    """The flags of one verb by name, in rendering order."""
 
     def __init__(
         self, flags: Iterable[Flag], aliases: Mapping[str, str] = MappingProxyType({}), ignored: Iterable[Flag] = ()
     ) -> None:
-        """``aliases`` are older names that the CLI still takes: ``net`` for ``network``. ``ignored`` flags are accepted
-        in a line and dropped: they concern the CLI's own terminal, or the CLI ignores them too."""
+        """Builds the table.
+
+        ``aliases`` are old names that the CLI still accepts: ``net`` for ``network``. ``ignored`` flags are accepted
+        and dropped: they concern the CLI's own terminal, or the CLI ignores them too.
+        """
         super().__init__((flag.name, flag) for flag in flags)
         self.aliases = aliases
         self.ignored = {flag.name: flag for flag in ignored}
 
     def long(self, name: str) -> Flag | None:
-        """The flag of a name as it is typed."""
+        """Looks up a flag by its long name or alias."""
         return self.get(self.aliases.get(name, name)) or self.ignored.get(name)
 
     def short(self, letter: str) -> Flag | None:
-        """The flag of a letter."""
+        """Looks up a flag by its shorthand letter."""
         return next((flag for flag in (*self.values(), *self.ignored.values()) if flag.short == letter), None)
 
 
@@ -148,15 +151,19 @@ KERNEL_MEMORY = Flag("kernel-memory", BYTES, "Kernel memory limit (deprecated)",
 
 @dataclass(frozen=True, slots=True)
 class OptionSet:
-    """Flag names with the texts given for them, in the order of the verb's table: two lines that mean the same
-    give equal options. A flag that is absent was not given; texts are as they were typed."""
+    """Flag names and their values as typed; flags that were not given are absent.
+
+    Items follow the order of the verb's table, so equivalent command lines produce equal options.
+    """
 
     items: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
     @classmethod
     def of(cls, table: FlagTable, values_by_flag: Mapping[str, Iterable[str]]) -> OptionSet:
-        """Puts values into the table's order and keeps the last one of flags that take one. Raises ``KeyError``
-        for a name that the table has not."""
+        """Sorts values into table order, keeping only the last value of a non-repeatable flag.
+
+        Raises ``KeyError`` for a name that is not in the table.
+        """
         texts = {table[name].name: tuple(values) for name, values in values_by_flag.items()}
         flags = (flag for flag in table.values() if texts.get(flag.name))
         return cls(tuple((f.name, texts[f.name] if f.repeatable else texts[f.name][-1:]) for f in flags))
@@ -168,22 +175,22 @@ class OptionSet:
         return (n for n, _ in self.items)
 
     def values(self, name: str) -> tuple[str, ...]:
-        """All texts of a flag; empty where it was not given."""
+        """Returns all values of a flag; empty if it was not given."""
         return next((values for n, values in self.items if n == name), ())
 
     def text(self, name: str, default: str = "") -> str:
-        """The last text of a flag."""
+        """Returns the last value of a flag."""
         values = self.values(name)
         return values[-1] if values else default
 
     def flag(self, name: str) -> bool:
-        """The value of a bool flag; false where it was not given."""
+        """Returns the value of a bool flag; false if it was not given."""
         return self.text(name) in ("true", "1", "t", "T", "TRUE", "True")
 
     def with_values(self, table: FlagTable, name: str, values: Iterable[str]) -> OptionSet:
-        """Returns a copy with other values of one flag; none removes it."""
+        """Returns a copy with one flag's values replaced; empty ``values`` removes the flag."""
         return OptionSet.of(table, {**dict(self.items), name: tuple(values)})
 
     def parsed(self, table: FlagTable) -> dict[str, list[Any]]:
-        """Values by flag. Raises ``BadValue`` for one that cannot be read."""
+        """Returns the parsed values by flag name. Raises ``BadValue``."""
         return {name: [table[name].type.parse(text) for text in texts] for name, texts in self.items}

@@ -1,4 +1,4 @@
-"""Image references as the docker CLI reads them (distribution/reference): names, tags, digests."""
+"""Parses image references like the docker CLI (distribution/reference): names, tags, digests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _IDENTIFIER = re.compile(r"[a-f0-9]{64}\Z")
 
 
 def reference_error(text: str) -> str:
-    """The CLI's error for a text that is no image reference; empty where it is one."""
+    """Returns the CLI's error for an invalid image reference, or an empty string if it is valid."""
     name, tag, digest = _split(text)
     domain, path = _domain(name)
     if _IDENTIFIER.match(text):
@@ -29,8 +29,10 @@ def reference_error(text: str) -> str:
 
 
 def with_tag(text: str) -> str:
-    """The reference in its familiar form, ``:latest`` added where it has neither tag nor digest; one that cannot
-    be read stays as it is, for the engine to refuse."""
+    """Returns the familiar form of a reference, with ``:latest`` added if it has neither tag nor digest.
+
+    An invalid reference is returned unchanged, for the engine to reject.
+    """
     if reference_error(text):
         return text
     name, tag, digest = _split(text)
@@ -39,7 +41,7 @@ def with_tag(text: str) -> str:
 
 
 def with_digest(text: str, digest: str) -> str:
-    """The reference with a digest, unless it has one."""
+    """Adds a digest to the reference, unless it already has one."""
     name, tag, own = _split(text)
     if reference_error(text) or own:
         return text
@@ -47,13 +49,13 @@ def with_digest(text: str, digest: str) -> str:
 
 
 def name_and_tag(text: str) -> tuple[str, str]:
-    """(whole name, digest or else tag): ``docker.io/library/nginx`` and ``latest`` for ``nginx``."""
+    """Returns (full name, digest or tag): ``docker.io/library/nginx`` and ``latest`` for ``nginx``."""
     name, tag, digest = _split(text)
     return "/".join(_domain(name)), digest or tag or "latest"
 
 
 def registry_of(text: str) -> str:
-    """The registry an image comes from: ``docker.io`` where none is named."""
+    """Returns the image's registry, ``docker.io`` by default."""
     return _domain(_split(text)[0])[0]
 
 
@@ -67,7 +69,7 @@ def _split(text: str) -> tuple[str, str | None, str | None]:
 
 
 def _domain(name: str) -> tuple[str, str]:
-    """(registry, path) with Docker Hub's own rules put in."""
+    """Returns (registry, path) with Docker Hub's defaults applied."""
     first, slash, rest = name.partition("/")
     named = slash and ("." in first or ":" in first or first == "localhost" or first.lower() != first)
     domain, path = (first, rest) if named else ("docker.io", name)

@@ -1,6 +1,6 @@
-"""Numbers, sizes and times as Go's ``strconv``, ``time.ParseDuration`` and docker/go-units read and write them.
+"""Parses and formats numbers, sizes and durations like Go's ``strconv``, ``time.ParseDuration`` and docker/go-units.
 
-All raise ``BadValue`` with Go's words, which the docker CLI shows.
+The parsers raise ``BadValue`` with Go's messages, which the docker CLI shows.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _BASED = re.compile(
 )
 _DECIMAL = re.compile(r"(?P<d>[0-9]+)\Z")
 _BASES = {"x": 16, "b": 2, "o": 8, "d": 10}
-#: Numbers with a fraction that Python reads as Go does. A larger power is out of range, and not worked out.
+#: Decimal numbers that Python and Go parse alike. A longer exponent is out of range and is not evaluated.
 _FRACTION = re.compile(r"[+-]?[0-9_]*\.?[0-9_]*(?:[eE][+-]?[0-9_]{1,5})?")
 _HEX_FRACTION = re.compile(r"[+-]?0[xX](?:_?[0-9a-fA-F])*\.?(?:_?[0-9a-fA-F])*(?P<power>[pP][+-]?[0-9]{1,5})?")
 _DURATION_PART = re.compile(r"(?P<number>[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?P<unit>[^.0-9]*)")
@@ -29,13 +29,13 @@ _SIZES = {"k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50}
 
 
 def quoted(text: str) -> str:
-    """A text as Go's ``%q`` writes it, for the CLI's messages."""
+    """Quotes text like Go's ``%q``, for the CLI's messages."""
     escaped = text.replace("\\", "\\\\").replace('"', '\\"')
     return f'"{escape_unprintable(escaped)}"'
 
 
 def escape_unprintable(text: str) -> str:
-    """Characters that cannot be seen, or that turn what stands beside them, as Go's escapes."""
+    """Replaces invisible and bidirectional control characters with Go escapes."""
     return text if text.isprintable() else "".join(map(_escape, text))
 
 
@@ -78,7 +78,7 @@ def _integer(text: str, based: bool) -> int | None:
     if match is None or match.lastgroup is None:
         return None
     digits = match[match.lastgroup].replace("_", "").lstrip("0") or "0"
-    # More digits than any number of 64 bits has, in any base: out of range, and not worked out.
+    # Too many digits for 64 bits in any base: out of range, so skip the conversion.
     return int(digits, _BASES[match.lastgroup]) if len(digits) <= 70 else 1 << 70
 
 
@@ -88,8 +88,10 @@ def _signed(text: str, based: bool) -> int | None:
 
 
 def _fraction(text: str, *, needs_exponent: bool) -> Fraction | None:
-    """The exact number of a text with digits behind the point; a hexadecimal one has a power where it is ``powered``.
-    ``None`` for other text, and for ``Inf`` and ``NaN``, which no flag can send."""
+    """Parses a decimal or hexadecimal float exactly; with ``needs_exponent``, a hexadecimal one must have an exponent.
+
+    Returns ``None`` for other text, including ``Inf`` and ``NaN``, which no flag can send.
+    """
     hexadecimal = _HEX_FRACTION.fullmatch(text)
     with suppress(ValueError, OverflowError):
         if _FRACTION.fullmatch(text):
@@ -100,7 +102,7 @@ def _fraction(text: str, *, needs_exponent: bool) -> Fraction | None:
 
 
 def parse_float32(text: str) -> float:
-    """``strconv.ParseFloat`` of 32 bits, as the shortest number that stands for the same 32 bits."""
+    """32-bit ``strconv.ParseFloat``; returns the shortest number with the same float32 representation."""
     number = _float(text)
     try:
         bits = struct.pack("<f", number)
@@ -130,7 +132,7 @@ def _float(text: str) -> float:
 
 
 def show_float(value: float) -> str:
-    """A ratio as people write it: ``0.25``."""
+    """Formats a ratio: ``0.25``."""
     return f"{value:g}"
 
 
@@ -160,7 +162,7 @@ def parse_duration(text: str) -> int:
 
 
 def parse_positive_duration(text: str) -> int:
-    """A duration of zero or more."""
+    """Parses a non-negative duration."""
     value = parse_duration(text)
     if value < 0:
         raise BadValue("duration cannot be negative")
@@ -168,7 +170,9 @@ def parse_positive_duration(text: str) -> int:
 
 
 def show_duration(nanoseconds: int) -> str:
-    """A duration in the fewest words that ``parse_duration`` reads back: ``90s``, ``1h``, ``1m30.5s``."""
+    """Formats a duration in the largest unit that divides it, so that ``parse_duration`` round-trips: ``90s``,
+    ``1h``.
+    """
     if nanoseconds < 0:
         return "-" + show_duration(-nanoseconds)
     if nanoseconds == 0:
@@ -200,7 +204,7 @@ def parse_size(text: str) -> int:
 
 
 def show_size(size: int) -> str:
-    """Bytes in the largest unit that divides them: ``512m``."""
+    """Formats bytes in the largest unit that divides them: ``512m``."""
     for unit in ("p", "t", "g", "m", "k"):
         if size and size % _SIZES[unit] == 0:
             return f"{size // _SIZES[unit]}{unit}"
@@ -225,5 +229,5 @@ def parse_cpus(text: str) -> int:
 
 
 def show_cpus(nano: int) -> str:
-    """Billionths of a core as ``0.25``."""
+    """Formats NanoCPUs: ``0.25``."""
     return f"{nano / 10**9:.9f}".rstrip("0").rstrip(".")

@@ -1,4 +1,4 @@
-"""Separates flags from arguments as spf13/pflag does, with its words for errors."""
+"""Separates flags from arguments like spf13/pflag, with the same error messages."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.change.cli.flags import Flag, FlagTable
 from backends.change.cli.numbers import escape_unprintable, quoted
 from backends.change.cli.words import Word
 
-#: Longest value that errors repeat in full, and how much they keep of a longer one.
+#: The longest value that errors quote in full, and the length to which longer ones are truncated.
 _MAX_QUOTED, _TRUNCATED_LENGTH = 120, 80
 _DASHES = re.compile(r"(?=-?[–—−‐‑‒―])[-–—−‐‑‒―]{1,3}(?=[A-Za-z])")
 
@@ -23,17 +23,19 @@ class Parsed:
 
     values: dict[str, list[str]] = field(default_factory=dict)
     value_words: dict[str, list[Word]] = field(default_factory=dict)
-    """Words with the values of each flag, in the order typed."""
+    """The words that hold each flag's values, in the order typed."""
     arguments: list[Word] = field(default_factory=list)
     awaiting: Flag | None = None
-    """The flag at the end of a line that is still being typed, whose value is next."""
+    """In an incomplete line, the trailing flag whose value comes next."""
     ended: bool = False
-    """True where no flag may follow."""
+    """True once no more flags may follow."""
 
 
 def read_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool = True) -> Parsed | FlagError:
-    """Reads flags and checks their values one by one; the other words are arguments. Unless flags are
-    ``interspersed``, the first argument ends them."""
+    """Parses flags and validates each value; all other words are arguments.
+
+    Unless ``interspersed`` is set, the first argument ends the flags.
+    """
     try:
         return _FlagReader(words, table, interspersed).read()
     except BadCommand as error:
@@ -41,7 +43,7 @@ def read_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool = 
 
 
 def read_partial_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool) -> Parsed:
-    """The same for a line that is still being typed: flags that cannot be read are passed over."""
+    """Like ``read_flags`` for a line that is still being typed: invalid flags are skipped."""
     return _FlagReader(words, table, interspersed, partial=True).read()
 
 
@@ -96,7 +98,7 @@ class _FlagReader:
             letters = letters[1:] if flag.is_bool and value is None else ""
 
     def _take(self, flag: Flag, value: str | None, word: Word, description: str) -> None:
-        """Sets a flag to the value in its own word, else to ``true`` or to the next word."""
+        """Sets a flag to its inline value, or else to ``true`` or the next word."""
         if value is not None:
             self._set(flag, value, word.tail(value))
         elif flag.is_bool:
@@ -131,7 +133,7 @@ class _FlagReader:
 
 
 def _with_dashes(word: Word) -> Word:
-    """A flag copied from a web page, which makes one long dash of two: ``—name``."""
+    """Restores the hyphens of a flag copied from a web page that turned them into a dash: ``—name``."""
     dashes = _DASHES.match(word.text)
     if dashes is None:
         return word
@@ -140,7 +142,7 @@ def _with_dashes(word: Word) -> Word:
 
 
 def value_error(flag: Flag, value: str) -> FlagError | None:
-    """The CLI's error for a value of a flag; ``None`` where it can be read."""
+    """Returns the CLI's error for a flag value, or ``None`` if it is valid."""
     try:
         flag.type.parse(value)
     except BadValue as reason:

@@ -1,4 +1,4 @@
-"""Platforms as the docker CLI reads them: ``linux/arm64/v8``."""
+"""Parses platforms like the docker CLI: ``linux/arm64/v8``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.change.cli.flag_error import BadCommand, refuse
 _PART = re.compile(r"[a-z0-9_.-]+")
 _SYSTEMS = ("linux", "windows", "darwin", "freebsd")
 _ARCHITECTURES = ("386", "amd64", "arm", "arm64", "loong64", "mips64le", "ppc64", "ppc64le", "riscv64", "s390x", "wasm")
-#: Other names of architectures, each with the variant that it implies.
+#: Architecture aliases, each with the variant that it implies.
 _ALIASES = {
     "i386": ("386", ""),
     "x86_64": ("amd64", ""),
@@ -24,7 +24,7 @@ _ALIASES = {
 
 
 def platform_json(text: str) -> str:
-    """The platform as the API takes it in a query. Raises ``BadCommand``."""
+    """Returns the platform as a JSON query parameter for the API. Raises ``BadCommand``."""
     parts = text.lower().split("/")
     if len(parts) == 1:
         parts = [parts[0], platform.machine()] if parts[0] in _SYSTEMS else ["linux", parts[0]]
@@ -43,7 +43,7 @@ def platform_json(text: str) -> str:
 
 
 def canonical_platform(fields: Mapping[str, str]) -> str:
-    """Names a platform of the API so that equal platforms have equal names."""
+    """Formats an API platform so that equivalent platforms get the same name."""
     architecture = fields.get("architecture", "")
     variant = fields.get("variant") or ("v7" if architecture == "arm" else "")
     implied = (architecture, variant) in (("amd64", "v1"), ("arm64", "v8"))
@@ -51,7 +51,7 @@ def canonical_platform(fields: Mapping[str, str]) -> str:
 
 
 def platform_name(text: str) -> str:
-    """The canonical name of a flag's value; the value itself where it cannot be read."""
+    """Returns the canonical name of a flag's value, or the value itself if it is invalid."""
     try:
         return canonical_platform(json.loads(platform_json(text)))
     except BadCommand:

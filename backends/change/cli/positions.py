@@ -1,4 +1,4 @@
-"""Places of errors in a typed line, for those that are found after it was read."""
+"""Locates errors in a command line when they are detected after parsing."""
 
 from __future__ import annotations
 
@@ -13,25 +13,27 @@ from backends.change.verbs import AnyVerb, verb_named
 
 
 def locate_in_line(errors: Iterable[FlagError], text: str) -> tuple[FlagError, ...]:
-    """Gives each error the place of its flag or argument in a typed line; those that have one keep it."""
+    """Gives each error the position of its flag or argument in the line, unless it already has one."""
     words = line_words(text)
     return tuple(errors) if isinstance(words, FlagError) else _locate_all(errors, words)
 
 
 def locate_in_words(errors: Iterable[FlagError], words: Sequence[str]) -> tuple[FlagError, ...]:
-    """The same for words that a shell has taken apart; places are those in ``shlex.join(words)``."""
+    """Like ``locate_in_line`` for words already split by a shell; positions refer to ``shlex.join(words)``."""
     return _locate_all(errors, words_from_argv(words))
 
 
 def position_of(text: str, flag: str, message: str = "") -> tuple[int, int]:
-    """The place of a flag in a line, or of an argument by its name in capitals; of several, the one that the sentence
-    is about. (-1, -1) where there is none."""
+    """Returns the position of a flag, or of an argument by its upper-case name; (-1, -1) if it is absent.
+
+    If it occurs several times, picks the occurrence that the message mentions.
+    """
     (error,) = locate_in_line((FlagError(message, flag),), text)
     return error.start, error.end
 
 
 def typed_command(words: tuple[Word, ...]) -> tuple[AnyVerb, tuple[Word, ...]] | None:
-    """The verb of a line with the words after it; ``None`` where it has none."""
+    """Returns a line's verb and the words after it, or ``None`` if there is no verb."""
     rest = docker_words(words)
     if isinstance(rest, FlagError) or len(rest) < 2:
         return None
@@ -61,7 +63,7 @@ def _mentions(message: str, text: str) -> bool:
 
 
 def _flag(name: str, parsed: Parsed) -> Sequence[Word]:
-    """The words of a flag; ``service update`` names it with ``-add``."""
+    """Returns the words of a flag or of its ``-add`` variant in ``service update``."""
     return parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or ()
 
 

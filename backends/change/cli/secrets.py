@@ -1,4 +1,4 @@
-"""Secrets in the values of docker flags. ``backends.redaction`` finds them; this adds what a flag declares."""
+"""Redacts secrets in docker flag values: ``backends.redaction`` plus what each flag declares."""
 
 from __future__ import annotations
 
@@ -7,21 +7,23 @@ from backends.redaction import HIDDEN, is_secret_name, redacted_argument, redact
 
 __all__ = ["HIDDEN", "is_secret_name", "is_whole", "lacks_secret", "redacted_body", "redacted_text", "without_secret"]
 
-#: Flags whose values name things of the cluster and are never secrets: ``--constraint node.labels.key==a``; and the
-#: text of a config, which whoever sees the swarm may read.
+#: Flags whose values are never secret: names of cluster objects (``--constraint node.labels.key==a``), and the content
+#: of a config, which anyone with access to the swarm can read.
 _NAMING = ("constraint", "placement-pref", "secret", "config", "text")
 #: Flags whose value is a command line of its own.
 _COMMANDS = ("entrypoint", "health-cmd")
 
 
 def is_whole(line: str) -> bool:
-    """Checks that a written line has no ``***``, so that it can be run again."""
+    """Checks that a rendered line contains no ``***``, so that it can be run again."""
     return HIDDEN not in line
 
 
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
-    """Replaces the secrets in a flag's value, or in arguments where ``flag`` is ``None``. Arguments are read as those
-    of the ``entrypoint``."""
+    """Redacts the secrets in a flag's value, or in arguments if ``flag`` is ``None``.
+
+    Arguments are interpreted as those of ``entrypoint``.
+    """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""
         return redacted_text(f"{program}{value}").removeprefix(program)

@@ -1,4 +1,4 @@
-"""The text of ``--help``, from the flags of a command."""
+"""Generates ``--help`` text from a command's flags."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from backends.change.cli.positions import typed_command
 from backends.change.cli.words import words_from_argv
 from backends.change.verbs import AnyVerb
 
-#: API version of every engine in use (20.10).
+#: API version that every engine in use supports (20.10).
 _COMMON = "1.41"
 
 
 def help_target(words: Sequence[str]) -> AnyVerb | None:
-    """The command whose help a line asks for: ``--help`` stands where a flag may."""
+    """Returns the verb if the line has ``--help`` in a position where flags are allowed."""
     command = typed_command(words_from_argv(words))
     if command is None:
         return None
@@ -29,7 +29,7 @@ def help_target(words: Sequence[str]) -> AnyVerb | None:
 
 
 def usage_lines(verb: AnyVerb) -> tuple[str, ...]:
-    """Lines with the usage, and each flag with its type, help, default and API version."""
+    """Returns the usage line, then each flag with its type, help, default and API version."""
     flags = sorted(verb.table.values(), key=lambda flag: flag.name)
     signatures = [_signature(flag) for flag in flags]
     width = max(map(len, signatures), default=0)

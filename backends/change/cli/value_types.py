@@ -19,11 +19,11 @@ _DOMAIN = re.compile(
     r"(?::?\.(?::?[a-zA-Z0-9]|(?::?[a-zA-Z0-9][a-zA-Z0-9\-]*[a-zA-Z0-9])))*)\.?\s*\Z"
 )
 
-#: A field of a record: in quotes, with inner ones doubled, or without any.
+#: A CSV field: quoted, with inner quotes doubled, or unquoted.
 _FIELD = re.compile(r'"(?:[^"]|"")*+"|[^",\n]*')
 _BRACKETED = re.compile(r"\[(?P<host>[0-9a-fA-F:.]+)\]:(?P<port>[0-9]*)")
 _PLAIN = re.compile(r"(?P<host>[^\s:/\[\]%@?#]*)(?::(?P<port>[0-9]*))?")
-#: More colons than one, and no brackets: all of it is the host, as long as a port could stand at its end.
+#: Several colons and no brackets: the whole text is the host, provided that its end could be a port.
 _COLONS = re.compile(r"(?P<host>[^\s/\[\]%@?#]*:[^\s/\[\]%@?#]*:[0-9]*)(?P<port>)")
 #: Resources of ``--ulimit`` (docker/go-units ``ulimitNameMapping``).
 ULIMIT_NAMES = (
@@ -34,13 +34,13 @@ ULIMIT_NAMES = (
 
 @dataclass(frozen=True, slots=True)
 class ValueType:
-    """Conversion of a flag's text to a value and back.
+    """Converts a flag's text to a value and back.
 
-    ``parse`` raises ``BadValue``; ``show`` writes a value as text that ``parse`` reads as the same.
+    ``parse`` raises ``BadValue``; ``show`` is its inverse.
     """
 
     name: str
-    """Its name in the CLI's help: ``list``, ``duration``, ``bytes``."""
+    """The type name in the CLI's help: ``list``, ``duration``, ``bytes``."""
     parse: Callable[[str], Any]
     show: Callable[[Any], str] = str
     hint: str = ""
@@ -93,7 +93,7 @@ def _label(value: str) -> str:
 
 
 def _matching(pattern: str, message: str) -> Callable[[str], str]:
-    """Accepts texts that begin with a pattern. ``{}`` in the message is the text."""
+    """Returns a parser that accepts text starting with ``pattern``. ``{}`` in the message is replaced by the text."""
 
     def parse(value: str) -> str:
         if not re.match(pattern, value):
@@ -104,7 +104,7 @@ def _matching(pattern: str, message: str) -> Callable[[str], str]:
 
 
 def _ip(value: str) -> str:
-    """Writes an address as Go does: IPv4 in IPv6 form becomes IPv4, and zones are refused."""
+    """Formats an address like Go: IPv4-mapped addresses become IPv4, and zones are rejected."""
     try:
         address = ipaddress.ip_address("%" if "%" in value else value.strip())
     except ValueError:
@@ -224,7 +224,7 @@ def _ulimit(value: str) -> Spec:
 
 
 def _show_ulimit(limit: Any) -> str:
-    """``NAME=SOFT:HARD``, with one number where both are the same."""
+    """Formats ``NAME=SOFT:HARD``, with a single number if both are equal."""
     soft, hard = limit.get("Soft", 0), limit.get("Hard", 0)
     return f"{limit.get('Name', '')}={soft}" + ("" if soft == hard else f":{hard}")
 
@@ -283,7 +283,7 @@ FILE = ValueType("pem-file", str, str, "the path of a PEM file")
 
 
 def _quote(value: str) -> str:
-    """A word that ``command_words`` reads back."""
+    """Quotes a word for ``command_words``."""
     if value and not set(value) & set(" \t\r\n'\"\\#"):
         return value
     return "'" + value.replace("'", "'\\''") + "'"

@@ -1,9 +1,9 @@
-"""A typed or pasted text taken apart into commands and words as a shell does, each with its place in the text.
+"""Splits typed or pasted text into commands and words like a shell, recording the position of each word.
 
-Nothing is ever executed. The current folder, the home folder and the user's name and IDs are written out; other text
-that a shell would replace (``$NAME``, ``$(…)``), redirect or run beside docker is an error, since the line would mean
-something else here. Traces of copying are read as they were meant: prompts, output below a command, comments in
-backticks, typographic quotes, non-breaking spaces.
+Nothing is ever executed. The working directory, home directory, user name and IDs are expanded. Other expansions
+(``$NAME``, ``$(…)``), redirections and non-docker commands are errors, because the line would mean something else here.
+Copy-and-paste artifacts are tolerated: prompts, output below a command, comments in backticks, typographic quotes,
+non-breaking spaces.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _PROMPT = (
 #: The beginning of a docker command.
 _DOCKER = r"(?:sudo|(?:/[\w./-]+/)?docker)(?![\w./:=-])"
 _PROMPTED = re.compile(rf"{_PROMPT}[^\S\r\n]*+(?={_DOCKER})")
-#: A prompt with a name in it: what follows is a command, whatever it is, or nothing.
+#: A prompt that includes a name: whatever follows it is a command.
 _NAMED_PROMPT = re.compile(
     r"\s*(?:\([\w.-]+\)\s*)?(?:\[[^\[\]\r\n]+\]|[\w.+-]+@[\w.-]+[: ]\S*?) ?[$#%❯](?:[^\S\r\n]+|$)"
 )
@@ -47,21 +47,21 @@ _OUTPUT = re.compile(
     r"|rollback: .*)\s*"
 )
 _CONTINUED = re.compile(rf"\\{_BREAK}(?:>[ \t]+)?")
-#: With blanks after the backslash a shell would end the line, which nobody means.
+#: Blanks after the backslash would end the line in a shell, which is never the intent.
 _NEARLY_CONTINUED = re.compile(rf"\\[^\S\r\n]+{_BREAK}(?:>[ \t]+)?")
 _OPERATORS = "|&;<>()"
-#: Separators of two docker commands; each is sent once the one before it was accepted.
+#: Separators between two docker commands; each command is sent once the previous one is accepted.
 _THEN = re.compile(rf"(?:&&|;)(?:\s|\\{_BREAK})*(?={_DOCKER})")
 _PLAIN = re.compile(r"[^\s'\"\\|&;<>()$`#]+")
 _QUOTED_PLAIN = re.compile(r"[^\"\\$`]+")
 _REPLACED = re.compile(r"\$(?:\w+|\{[^}]*\}?|\([^)]*\)?|[?!@*$#-])|`[^`]*`?")
-#: A comment in backticks, with which READMEs annotate a continued line. A shell replaces it by nothing.
+#: A comment in backticks, as READMEs use on continued lines. A shell expands it to nothing.
 _COMMENT = re.compile(r"`[ \t]*#(?:[^`\\\r\n]|\\.)*`")
 _EXPANSION = re.compile(r"\$(\w+)|\$\{(\w+)\}|\$\(([^()\r\n]*)\)|`([^`\r\n]*)`")
-#: The home folder, and what stands before it where it begins a path inside a word.
+#: ``~``, and the prefixes after which it starts a path inside a word.
 _TILDE = re.compile(r"~(?=[/:,\s]|$)")
 _BEFORE_PATH = re.compile(r"(?:-[vc]|--volume|--[a-z]+-?file|(?:.*[,=])?(?:source|src))=")
-#: ``NAME=VALUE``, also behind ``--flag=``: a space that does not break belongs to the value.
+#: ``NAME=VALUE``, optionally after ``--flag=``: a non-breaking space is part of the value.
 _VALUED = re.compile(r"(?:--[\w-]+=)?[A-Za-z_][\w.-]*=[^=,\s][^,]*")
 _SPECIAL = re.compile(r"[^\S \t\r\n]+")
 _NEXT_WORD = re.compile(r"\s*(?:[-–—−‐‑‒―]|[\w.-]+=|$)")
@@ -85,7 +85,7 @@ class Word:
     """As it was typed."""
 
     def tail(self, value: str) -> Word:
-        """The value at its end as a word of its own; the whole word where quotes stand between."""
+        """Returns the trailing ``value`` as a separate word; it spans the whole word if quotes interrupt it."""
         for quotes in (0, 1):
             end = len(self.raw) - quotes
             if value and self.raw[:end].endswith(value):
@@ -93,7 +93,7 @@ class Word:
         return Word(value, self.start, self.end, self.raw)
 
     def within(self, part: str) -> tuple[int, int]:
-        """The place of a part of it; the whole word where that is not clear."""
+        """Returns the position of a substring, or of the whole word if that is ambiguous."""
         if part and part != self.text and self.raw.count(part) == 1:
             at = self.start + self.raw.index(part)
             return at, at + len(part)
@@ -117,7 +117,7 @@ def line_words(text: str) -> tuple[Word, ...] | FlagError:
 
 
 def first_command(text: str) -> tuple[Word, ...]:
-    """Splits the first command into words, as far as it can be read."""
+    """Splits the first command into words, as far as it can be parsed."""
     splitter = _Splitter(text)
     with suppress(BadCommand):
         splitter.split()
@@ -125,13 +125,13 @@ def first_command(text: str) -> tuple[Word, ...]:
 
 
 def separate_commands(text: str) -> tuple[str, ...] | FlagError:
-    """Splits a text into commands, without prompts and output. Only quotes keep line breaks."""
+    """Splits text into commands, without prompts and output. Line breaks are kept only inside quotes."""
     result = _read(text)
     return result if isinstance(result, FlagError) else result.texts()
 
 
 def words_from_argv(words: Sequence[str]) -> tuple[Word, ...]:
-    """Words that a shell has split already; places are those in ``shlex.join(words)``."""
+    """Wraps words already split by a shell; positions refer to ``shlex.join(words)``."""
     result: list[Word] = []
     offset = 0
     for word in words:
@@ -164,9 +164,9 @@ class _Splitter:
         self._parts: list[str] | None = None
         self._start = 0
         self._continuations: list[tuple[int, int]] = []
-        """Places of continued lines."""
+        """Positions of line continuations."""
         self._prompted = False
-        """A prompt stood before a command: the lines below it are output."""
+        """Whether a command had a prompt, in which case the lines below it are output."""
 
     def split(self) -> None:
         """Finds the commands. Raises ``BadCommand``."""
@@ -227,7 +227,7 @@ class _Splitter:
         if self._parts is not None:
             raw = self._text[self._start : self._at]
             text = "".join(self._parts)
-            # A shell writes out the home folder where it begins a word without quotes.
+            # A shell expands ``~`` at the start of an unquoted word.
             text = folders.expand(text) if raw.startswith("~") else text
             self.words.append(Word(text, self._start, self._at, raw))
             self._parts = None
@@ -243,7 +243,7 @@ class _Splitter:
         self._at += len(part)
 
     def _special_space(self) -> None:
-        """Reads other spaces than those of the keyboard: they separate words too, but stay in values."""
+        """Reads Unicode spaces: they also separate words, but are kept inside values."""
         run = _SPECIAL.match(self._text, self._at)
         assert run is not None
         typed = self._text[self._start : self._at] if self._parts is not None else ""
@@ -312,7 +312,7 @@ class _Splitter:
         self._at = match.end()
 
     def _typographic(self, quote: str) -> None:
-        """Reads a word in typographic quotes, which a web page made of straight ones."""
+        """Reads a word in typographic quotes, which a web page substituted for straight ones."""
         text, start = self._text, self._at
         end = min((at for at in (text.find(c, start + 1) for c in _TYPOGRAPHIC[quote]) if at >= 0), default=-1)
         if end < 0 or not (end + 1 == len(text) or text[end + 1].isspace()):
@@ -322,8 +322,10 @@ class _Splitter:
         self._at = end + 1
 
     def _expansion(self) -> tuple[str, int] | None:
-        """Returns the value and the end of text that a shell would replace here, if there is such text. The value stays
-        in its word, blanks and all. Raises ``BadCommand`` where only a shell knows it."""
+        """Returns the value and end offset of the shell expansion at the current position, if any.
+
+        The value is not split into words. Raises ``BadCommand`` if only a shell could evaluate it.
+        """
         if comment := _COMMENT.match(self._text, self._at):
             return "", comment.end()
         if match := _EXPANSION.match(self._text, self._at):
@@ -340,7 +342,7 @@ class _Splitter:
         return None
 
     def _tilde(self) -> tuple[str, int] | None:
-        """Returns the home folder and the end of a ``~`` that begins a path on this machine."""
+        """Returns the home directory and the end offset of a ``~`` that starts a local path."""
         if not _TILDE.match(self._text, self._at):
             return None
         if self._parts is not None and not _BEFORE_PATH.fullmatch(self._text, self._start, self._at):
@@ -349,7 +351,7 @@ class _Splitter:
         return home, self._at + (2 if home.endswith("/") and self._text.startswith("~/", self._at) else 1)
 
     def _operator(self) -> None:
-        """Reads a separator of two docker commands. Raises ``BadCommand`` for other operators."""
+        """Reads a separator between two docker commands. Raises ``BadCommand`` for other operators."""
         then = _THEN.match(self._text, self._at)
         if then is None or not (self.words or self._parts):
             run = re.compile(rf"[{re.escape(_OPERATORS)}]+").match(self._text, self._at)
@@ -375,7 +377,6 @@ class _Splitter:
         self._skip_prompt()
 
     def _skip_prompt(self) -> None:
-        """Skips a prompt before a command."""
         prompt = _PROMPTED.match(self._text, self._at)
         if prompt:
             self._at, self._prompted = prompt.end(), True
@@ -391,7 +392,7 @@ class _Splitter:
         return line.strip() in (word.text for word in self.commands[-1][3:])
 
     def _next_line(self) -> None:
-        """Reads on at the next line: another command, or docker's output below the last one."""
+        """Continues at the next line, which is another command or the output of the previous one."""
         self._end_command()
         text, in_output = self._text, self._prompted
         while self._at < len(text):
@@ -422,7 +423,7 @@ class _Splitter:
 
 
 def _current_folder() -> str:
-    """The current folder by the name that the user's shell has for it, which may lead through links."""
+    """Returns the working directory as the user's shell names it, without resolving symlinks."""
     named = os.environ.get("PWD", "")
     with suppress(OSError):
         if os.path.isabs(named) and os.path.samefile(named, "."):
@@ -434,7 +435,7 @@ def _user() -> str:
     return pwd.getpwuid(os.getuid()).pw_name
 
 
-#: ``pwd`` in small letters is PowerShell's.
+#: Lower-case ``pwd`` is PowerShell's.
 _VARIABLES: Mapping[str, Callable[[], str]] = {
     **dict.fromkeys(("PWD", "pwd"), _current_folder),
     "HOME": folders.home,
@@ -461,7 +462,7 @@ def _open_quote(start: int, end: int, quote: str) -> BadCommand:
 
 
 def _with_breaks(text: str) -> str:
-    """Terminals send a line break of a paste as CR; a shell gets it as LF."""
+    """Converts CR, which terminals send for pasted line breaks, to the LF that a shell would receive."""
     return text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text
 
 

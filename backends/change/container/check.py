@@ -1,4 +1,4 @@
-"""Checks of ``docker container`` before anything is sent."""
+"""Preflight checks for ``docker container``."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from backends.state.wording import listing
 
 _NAME = re.compile(r"/?[a-zA-Z0-9][a-zA-Z0-9_.-]+\Z")
 _POLICY = re.compile(r"(?:no|always|unless-stopped|on-failure(?::\d+)?)?\Z")
-#: Bytes below which the engine refuses a memory limit.
+#: The smallest memory limit that the engine accepts, in bytes.
 _MIN_MEMORY = 6 << 20
 
 
 def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "") -> Callable[..., Iterator[Diagnostic]]:
-    """Makes the check of a command that is refused in some states."""
+    """Returns a check that rejects containers in any of ``invalid_states``."""
 
     def check(request: ManyNamed, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
         yield from unknown(request.names, snapshot, Kind.CONTAINER)
@@ -44,7 +44,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) 
 
 
 def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
-    """Refuses a container name that the engine would refuse."""
+    """Rejects a container name that the engine would reject."""
     if not _NAME.match(name):
         hint = "two or more characters: a letter or digit, then also _ . and -"
         yield error(f"Invalid container name ({name})", field, hint)

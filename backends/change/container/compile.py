@@ -1,4 +1,4 @@
-"""``docker container``: from a request to what the CLI sends."""
+"""Compiles ``docker container`` requests into the API calls that the CLI sends."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, name_segment, query
 from backends.errors import NotFound
 
-#: Seconds that a container may take to stop where its own time limit is not known.
+#: Seconds to wait for a container to stop if its own stop timeout is unknown.
 _STOP_TIMEOUT = 900.0
-#: ``docker wait`` ends with the container.
+#: ``docker wait`` blocks until the container exits.
 _WAIT_TIMEOUT = 10.0**7
-#: Flags of ``docker update``, each with its field in the engine's JSON, which is that of ``docker run``.
+#: Maps ``docker update`` flags to their JSON fields, which are the same as for ``docker run``.
 LIMITS = {name: CREATE[name].part.removeprefix("HostConfig.") for name in ContainerUpdate.flags if name != "restart"}
-#: What the CLI sends beside them, always empty.
+#: Other fields that the CLI sends, always empty.
 _UNUSED: Spec = {
     "CgroupParent": "",
     **dict.fromkeys(
@@ -37,14 +37,14 @@ _UNUSED: Spec = {
 
 
 def path_of(name: str) -> str:
-    """The path of a container; the engine's own names begin with a slash."""
+    """Returns a container's API path; the engine reports names with a leading slash."""
     return f"/containers/{name_segment('container', name.removeprefix('/'))}"
 
 
 def action_compiler(
     action: str, timeout: float | None = None
 ) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Makes the function that posts ``/containers/NAME/act`` for each name."""
+    """Returns a compile function that posts ``/containers/NAME/ACTION`` for each name."""
 
     async def compile(request: ManyNamed, recorder: Recorder, env: CommandEnvironment) -> None:
         flag_values = {flag: str(values[-1]) for flag, values in request.options.parsed(request.flags).items()}
@@ -83,7 +83,7 @@ async def rename(request: ContainerRename, recorder: Recorder, env: CommandEnvir
 
 
 async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker update``; reads the present limits for the plan and the way back."""
+    """``docker update``; reads the current limits for the plan and for undo."""
     if not request.options.items:
         raise refuse("you must provide one or more flags when using this command", "", "such as --memory 512m")
     body = limits(request.options)
@@ -114,7 +114,7 @@ def _pids(flag_values: dict[str, Any]) -> Spec:
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Looks whether a container is as a lost request wanted it."""
+    """Checks whether a request whose response was lost took effect."""
     path, _, tail = step.path.partition("?")
     container, _, action = path.removeprefix("/containers/").partition("/")
     try:

@@ -1,4 +1,4 @@
-"""Plans of ``docker container``, and the ways back."""
+"""Plans and undo commands for ``docker container``."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _TERMINATING_SIGNALS = frozenset({f"SIG{name}" for name in ("KILL", "TERM", "INT
 
 
 def containers(names: Sequence[str], snapshot: Snapshot) -> list[Container]:
-    """The containers that are known."""
+    """Returns the named containers that are in the snapshot."""
     return [found for name in names if (found := find_container(snapshot, name)) is not None]
 
 
@@ -45,7 +45,7 @@ def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
 
 
 def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -> Iterator[str]:
-    """Says of tasks that the swarm starts others in their place."""
+    """Yields a line per service that says what happens to its tasks among ``targets``."""
     for service in sorted({one.service_name for one in targets if one.service_name}):
         names = [one.name for one in targets if one.service_name == service]
         verb = "is a task" if len(names) == 1 else "are tasks"
@@ -57,14 +57,16 @@ def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -
 def action_planner(
     verb: str, effect: str, task_effect: str = "", needs_running: bool | None = None
 ) -> Callable[[ManyNamed, Snapshot, Compiled | None], PlanSummary]:
-    """Makes the plan of a command that does the same to each container. ``runs`` is the state that it needs; the others
-    are left as they are."""
+    """Returns a plan function for a command that does the same thing to each container.
+
+    Containers whose state does not match ``needs_running`` are reported as unchanged.
+    """
 
     def plan(request: ManyNamed, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
         targets = containers(request.names, snapshot)
         others = [one for one in targets if not one.service_id]
         lines = [*_task_notes(targets, task_effect, snapshot)] if task_effect else []
-        if compiled is not None:  # those that are removed have a warning of their own
+        if compiled is not None:  # removed containers get their own warning
             removed_ids = {e.id for e in compiled.effects if e.action is Action.REMOVE and e.certain}
             others = [container for container in others if container.id not in removed_ids]
         if not task_effect or others or not targets:
@@ -95,7 +97,7 @@ def _terminates(request: ContainerKill) -> bool:
 
 
 def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker kill``: signals that end a container count as a stop, others do not."""
+    """``docker kill``: only terminating signals are treated as a stop."""
     signal = _signal(request)
     if _terminates(request):
         effect = "is ended at once, without time to finish its work"
@@ -124,7 +126,7 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
     ):
         remaining.append(f"network {listing(networks)}")
     facts = (("stays", ", ".join(remaining)),) if remaining else ()
-    # Without its container, no task finds an anonymous volume again.
+    # Once its container is removed, no task reuses an anonymous volume.
     orphaned = [
         m.destination for c in targets if c.service_id for m in c.mounts if m.name in names and is_generated(m.name)
     ]
@@ -158,7 +160,7 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
 
 
 def _current_value(before: object, name: str) -> str:
-    """The present value of a flag as it would be typed; empty where there is none."""
+    """Returns a flag's current value as it would be typed; empty if it is unset."""
     if name == "restart":
         policy = as_object(nested(as_object(before), "RestartPolicy"))
         count = policy.get("MaximumRetryCount")
@@ -170,7 +172,7 @@ def _current_value(before: object, name: str) -> str:
 
 
 def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Puts the limits back."""
+    """Restores the previous limits."""
     if len(request.names) != 1 or not compiled.targets:
         return Undo(note="only for one container at a time")
     previous = {name: _current_value(compiled.targets[0].before, name) for name in request.options}
@@ -181,19 +183,19 @@ def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot
 
 
 def undo_by(opposite: type[ManyNamed], note: str = "") -> Callable[[ManyNamed, Compiled, Snapshot], Undo]:
-    """Makes the way back that is the opposite command."""
+    """Returns an undo function that runs the opposite command."""
     return lambda request, *_: Undo(opposite(names=request.names), note)
 
 
 def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Starts what was ended."""
+    """Starts the containers that the signal terminated."""
     if _terminates(request):
         return Undo(ContainerStart(names=request.names))
     return Undo(note="none: the program has had it")
 
 
 def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Gives it its old name."""
+    """Restores the old name."""
     container = find_container(snapshot, request.name)
     return Undo(
         ContainerRename(name=request.new_name, new_name=container.name if container is not None else request.name)
@@ -201,7 +203,7 @@ def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot
 
 
 def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
-    """Containers of this node that do not run, and that the filters let through."""
+    """Returns this node's stopped containers that match the filters."""
     stopped = (
         c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id) and c.state not in RUNNING
     )

@@ -1,4 +1,4 @@
-"""An inspected container as the ``docker run`` that creates one like it."""
+"""Reconstructs the ``docker run`` command for an inspected container."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from backends.change.service.references import show_attachment
 from backends.change.spec import Spec, as_object, nested
 from backends.model.container import TASK_LABEL
 
-#: Labels that Compose and Swarm write: they would take the new container for one of their own.
+#: Labels set by Compose and Swarm, which would mistake the new container for one of theirs.
 _OWNED_LABELS = ("com.docker.compose.", "com.docker.swarm.", "com.docker.stack.")
 #: Values that the engine fills in, by flag.
 _DEFAULTS: Mapping[str, tuple[object, ...]] = {
@@ -29,7 +29,7 @@ _DEFAULTS: Mapping[str, tuple[object, ...]] = {
     "runtime": ("runc",),
     "isolation": ("default",),
 }
-#: Fields of ``HostConfig`` that the engine fills in, or rewrites from what a flag gave.
+#: ``HostConfig`` fields that the engine fills in, or derives from a flag's value.
 _FILLED_IN = ("ConsoleSize", "MaskedPaths", "ReadonlyPaths", "NetworkMode", "ContainerIDFile", "Links")
 
 
@@ -37,7 +37,7 @@ def _device_limit(limit: Spec) -> str:
     return f"{limit.get('Path')}:{limit.get('Rate', limit.get('Weight'))}"
 
 
-#: Writers for the flags whose type cannot write a value of the API.
+#: Formatters for flags whose type cannot format an API value.
 _WRITERS: Mapping[str, Callable[[Any], str]] = {
     "restart": lambda policy: f"{policy.get('Name')}:{policy.get('MaximumRetryCount') or ''}".rstrip(":"),
     "tmpfs": lambda pair: ":".join(filter(None, pair)),
@@ -56,9 +56,11 @@ def as_run(
     info: Spec | None = None,
     mac_address: bool = False,
 ) -> ContainerRun:
-    """Returns the request for a container like this one, with the same volumes. What it inherits from ``image``, the
-    ``Config`` of its image, is left out, as are the defaults in its engine's ``info``. It keeps its IP addresses on
-    the networks named in ``addressed``, and with ``mac_address`` the one that it was created with."""
+    """Returns a request for a container like this one, with the same volumes.
+
+    Omits values inherited from ``image`` (the image's ``Config``) and the defaults in the engine's ``info``. Keeps the
+    IP addresses on the networks in ``addressed`` and, with ``mac_address``, the MAC address it was created with.
+    """
     full_config, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in full_config.items() if value != image.get(key)}
     mode = str(host.get("NetworkMode") or "")
@@ -97,7 +99,7 @@ def as_run(
         ],
         "cap-add": list(host.get("CapAdd") or ()),
         "cap-drop": list(host.get("CapDrop") or ()),
-        # The engine keeps the content of a seccomp profile, and the flag takes its file.
+        # The engine stores a seccomp profile's content, but the flag takes a file path.
         "security-opt": [text for text in host.get("SecurityOpt") or () if not text.startswith("seccomp={")],
         "device": [
             f"{device.get('PathOnHost')}:{device.get('PathInContainer')}:{device.get('CgroupPermissions') or 'rwm'}"
@@ -120,12 +122,12 @@ def as_run(
 def unreproduced_fields(
     inspected: Spec, request: ContainerRun, skipped_networks: Collection[str] = ()
 ) -> tuple[str, ...]:
-    """Names the fields of a container that ``request``, made by ``as_run``, does not reproduce."""
+    """Returns the container's fields that ``request``, built by ``as_run``, does not reproduce."""
     try:
         body = new_container(request, CommandEnvironment(environ={}))
     except BadCommand as refused:
         return tuple(f"a valid {error.flag or 'value'}" for error in refused.errors)
-    # A flag with a field of its own has written that field, or left it to the engine's default.
+    # A flag that maps to a field has either set it or left it at the engine's default.
     covered = {*_FILLED_IN, *(flag.part.split(".")[1] for flag in RUN.values() if flag.part and "." in flag.part)}
     names = [
         key
@@ -139,7 +141,7 @@ def unreproduced_fields(
 
 
 def _unreproduced_endpoints(inspected: Spec, body: Spec, skipped: Collection[str]) -> Iterator[str]:
-    """Names the addresses and priorities on the container's networks that the create request ``body`` lacks."""
+    """Yields the network addresses and priorities that are missing from the create request ``body``."""
     if nested(inspected, "Config", "Labels", TASK_LABEL):
         return  # Swarm assigns all addresses of a task
     written = nested(body, "NetworkingConfig", "EndpointsConfig") or {}
@@ -153,8 +155,8 @@ def _unreproduced_endpoints(inspected: Spec, body: Spec, skipped: Collection[str
         for key, value in (endpoint.get("IPAMConfig") or {}).items():
             if value and value != nested(written, name, "IPAMConfig", key):
                 yield f"address {', '.join(value) if isinstance(value, list) else value} on {name}"
-        # The engine reports a MAC address as the user's only for the first network. Elsewhere it may be random,
-        # unless it has the prefix of those that are derived from the IP address.
+        # The engine reports a user-set MAC address only for the first network. On other networks it may be random,
+        # unless it has the prefix of addresses derived from the IP address.
         mac, is_first = endpoint.get("MacAddress"), name == ("bridge" if mode == "default" else mode)
         if mac and mac != own_mac and not is_first and not mac.startswith("02:42:"):
             yield f"MAC address {mac} on {name} (if it was set)"
@@ -174,7 +176,7 @@ def _count(value: Any) -> int:
 
 
 def _format_values(flag: Flag, value: Any) -> list[str]:
-    """Writes a field of the API as values of its flag."""
+    """Formats an API field as values of its flag."""
     zero_counts = value == 0 and flag.name in ("stop-timeout", "memory-swappiness")
     if (not value and not zero_counts) or value in _DEFAULTS.get(flag.name, ()):
         return []
@@ -191,7 +193,7 @@ def _port(port: str, binding: Spec) -> str:
 
 
 def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
-    """Yields the mounts that were asked for with ``--mount``, and anonymous volumes by their names."""
+    """Yields the ``--mount`` mounts, and anonymous volumes by name."""
     volumes = {mount.get("Destination"): mount for mount in inspected.get("Mounts") or () if mount.get("Name")}
     for bind in host.get("Binds") or ():
         volumes.pop([*bind.split(":"), ""][1], None)
@@ -203,7 +205,7 @@ def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
 
 
 def _networks(inspected: Spec, mode: str, skipped: Collection[str], addressed: Collection[str]) -> Iterator[str]:
-    """Yields the networks, first the one that the container was created on."""
+    """Yields the networks, starting with the one that the container was created on."""
     if mode in ("host", "none") or mode.startswith("container:"):
         yield mode
         return

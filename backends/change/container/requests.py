@@ -1,4 +1,4 @@
-"""The commands of ``docker container`` on containers that exist: arguments and flags."""
+"""Arguments and flags of the ``docker container`` commands that act on existing containers."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _basic = partial(Flag, section=Section.BASIC)
 _limit = partial(Flag, section=Section.RESOURCES)
 
 _SIGNAL = _basic("signal", types.STRING, "Signal to send to the container", short="s", source=Source.SIGNAL)
-#: Older engines stop a container with its own signal, whatever is asked for.
+#: Older engines ignore the requested signal and use the container's own stop signal.
 _STOP_SIGNAL = replace(_SIGNAL, real_since="1.42")
 _STOPPING = FlagTable(
     (

@@ -1,4 +1,4 @@
-"""``docker run`` and ``docker create``: what the engine would refuse, or take and never start."""
+"""Checks ``docker run`` and ``docker create`` for what the engine would reject, or accept but never start."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends.state.relations import relations
 
 
 def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Name, networks and ports on the node that the snapshot is seen from."""
+    """Checks the name, networks and ports on the snapshot's node."""
     options = request.options
     name = options.text("name")
     own = [one for one in snapshot.containers.values() if one.node_id in ("", snapshot.node_id)]
@@ -36,7 +36,7 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
         message = "The container gets full control of this node's engine. Registry logins are not copied into it."
         yield warning(message, "use-api-socket", "docker login inside it, if it pulls private images")
     for text in options.values("mount"):
-        with suppress(BadValue):  # reported where the flag is read
+        with suppress(BadValue):  # reported when the flag is parsed
             yield from check_versions(request.flags["mount"].type.parse(text), context.env.api_version, "mount")
     yield from _networks(request, snapshot)
     taken = taken_ports(snapshot)
@@ -62,12 +62,12 @@ def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnost
 
 
 def accepts_containers(network: Network) -> bool:
-    """Tells the networks that a new container can be put on."""
+    """Checks whether a new container can be attached to the network."""
     return is_user_defined(network.name) and network.name != GATEWAY and (network.attachable or not network.is_swarm)
 
 
 def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
-    """(port of the node, protocol) of each port that it publishes at a fixed number."""
+    """Returns (host port, protocol) for each port published at a fixed number."""
     ports = []
     for text in request.options.values("publish"):
         try:
@@ -79,7 +79,7 @@ def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
 
 
 def taken_ports(snapshot: Snapshot, node_id: str = "") -> dict[tuple[int, str], str]:
-    """Ports in use on a node, with their holders; without ``node_id`` on the one that the snapshot is seen from."""
+    """Maps the ports in use on a node (default: the snapshot's node) to their users."""
     node_id = node_id or snapshot.node_id
     return {
         (held.port, held.protocol): held.name

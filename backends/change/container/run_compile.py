@@ -1,4 +1,4 @@
-"""``docker run`` and ``docker create``: from a request to what the CLI sends (docker/cli ``cli/command/container``)."""
+"""Compiles ``docker run`` and ``docker create`` into the CLI's API calls (docker/cli ``cli/command/container``)."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ from backends.errors import BackendError, NotFound
 from backends.quoting import command_line
 
 CREATED = "{id}"
-"""Stands for the ID of the new container where it is started."""
+"""Placeholder for the new container's ID in later calls."""
 #: Networks that every engine has.
 PREDEFINED = ("default", "bridge", "host", "none")
 _API_SOCKET = "/var/run/docker.sock"
 #: API version from which a container can be created with several networks.
 _SEVERAL_NETWORKS = "1.44"
-#: Fields that are sent only where they were given, though they may be false or zero.
+#: Fields that are sent only if given, even when false or zero.
 _POINTERS = frozenset({"Init", "StopTimeout"})
 #: What the CLI sends without any flag.
 _HOST: Spec = {
@@ -86,7 +86,7 @@ _CONTAINER: Spec = {
 
 
 def new_container(request: ContainerCreate, env: CommandEnvironment) -> Spec:
-    """The body of ``POST /containers/create``. Raises ``BadCommand`` with all that is wrong."""
+    """Builds the body of ``POST /containers/create``. Raises ``BadCommand`` with every error found."""
     image_error = reference_error(request.image)
     if image_error:
         raise refuse(image_error, "IMAGE", "such as nginx:1.27")
@@ -195,7 +195,7 @@ def _fill_security(body: Spec, host: Spec, flag_values: FlagValues, env: Command
 
 
 def _security_option(text: str, env: CommandEnvironment) -> str:
-    """The option; a seccomp profile is sent as it stands in its file."""
+    """Returns the option, with a seccomp profile's path replaced by the file's content."""
     key, separator, value = text.partition("=" if "=" in text else ":")
     if key == "no-new-privileges":
         return text
@@ -215,12 +215,12 @@ def _security_option(text: str, env: CommandEnvironment) -> str:
 
 
 def is_user_defined(network: str) -> bool:
-    """Tells a network that somebody made from those that every engine has, and from another container's."""
+    """Checks that a network is neither predefined nor another container's."""
     return network not in PREDEFINED and not network.startswith("container:")
 
 
 def _fill_networks(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnvironment) -> None:
-    """An endpoint for each network. ``--ip``, ``--network-alias`` and their like are for the first."""
+    """Adds an endpoint per network. ``--ip``, ``--network-alias`` and similar flags apply to the first."""
     networks = [dict(one) for one in flag_values.get("network", ())]
     first, *others = networks or [{"Target": "default"}]
     for flag, key, what in (
@@ -253,7 +253,7 @@ def _fill_networks(body: Spec, host: Spec, flag_values: FlagValues, env: Command
         message = "conflicting options: cannot attach both user-defined and non-user-defined network-modes"
         raise refuse(message, "network", "leave host, none and bridge out")
     host["NetworkMode"] = names[0]
-    # A single network without settings goes without an endpoint.
+    # A single network without settings needs no endpoint.
     bare = len(networks) == 1 and not any(value for key, value in first.items() if key != "Target")
     endpoints = {} if bare else dict(zip(names, map(_endpoint, (first, *others)), strict=True))
     body["NetworkingConfig"] = {"EndpointsConfig": endpoints}
@@ -265,12 +265,14 @@ def _endpoint(attachment: Spec) -> Spec:
     return network_compile.new_endpoint(**own, IPAMConfig=addresses or None)
 
 
-# What is sent
+# API calls
 
 
 async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker create``: pulls the image first where the node does not have it. The CLI finds that out by trying.
-    An engine that takes only one network at creation is connected to the others afterwards."""
+    """``docker create``: first pulls the image if the node does not have it (the CLI finds that out by trying).
+
+    If the engine accepts only one network at creation, the others are connected afterwards.
+    """
     options = request.options
     pull, platform = options.text("pull", "missing"), options.text("platform").lower()
     if pull not in ("always", "missing", "never", ""):
@@ -299,7 +301,7 @@ async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvir
 
 
 def _id_file(typed_path: str, env: CommandEnvironment) -> str:
-    """The absolute path of ``--cidfile``. Raises ``BadCommand`` where the file could not be created."""
+    """Returns the absolute path of ``--cidfile``. Raises ``BadCommand`` if the file could not be created."""
     if not typed_path:
         return ""
     path = env.absolute(typed_path)
@@ -328,7 +330,7 @@ async def _has_image(image: str, platform: str, recorder: Recorder) -> bool:
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Looks whether a write was made whose answer was lost."""
+    """Checks whether a write whose response was lost took effect."""
     path, _, tail = step.path.partition("?")
     if path.endswith("/start"):
         return await compile.verify_write(step, engine)
@@ -349,7 +351,7 @@ async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
 
 
 async def describe_leftovers(responses: Sequence[Json], engine: Lookup) -> str:
-    """Says that the container is there although it did not start."""
+    """Returns a note that the container exists although it failed to start."""
     id = next((str(id) for response in responses if (id := nested(response, "Id"))), "")
     try:
         inspected = as_object(await engine.call("GET", f"/containers/{segment(id)}/json")) if id else {}

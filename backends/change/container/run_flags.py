@@ -30,7 +30,7 @@ WINDOWS_ONLY = (
     _limit("io-maxbandwidth", types.BYTES, "IO bandwidth limit (Windows only)", part="HostConfig.IOMaximumBandwidth"),
     _limit("io-maxiops", types.UINT, "IOps limit (Windows only)", part="HostConfig.IOMaximumIOps"),
 )
-# ``part`` is the field of the request's body that a flag fills by itself. The others are in ``run_compile.py``.
+# ``part`` is the request body field that a flag maps to directly. ``run_compile.py`` handles the other flags.
 _FLAGS = (
     _basic("name", types.STRING, "Assign a name to the container"),
     _basic(

@@ -1,4 +1,4 @@
-"""Plans of ``docker run`` and ``docker create``, and the way back."""
+"""Plans and undo for ``docker run`` and ``docker create``."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def _summary(
 
 
 def undo(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Removes it again, with the volumes that were made for it alone."""
+    """Removes the container and its anonymous volumes."""
     name = request.options.text("name")
     if not name:
         return Undo(note="docker rm --force with the name that it gets")

@@ -19,13 +19,13 @@ from backends.change.spec import Spec
 
 _MAC = re.compile(r"[0-9a-fA-F]{2}(?:([:-])[0-9a-fA-F]{2})(?:\1[0-9a-fA-F]{2}){4}(?:(?:\1[0-9a-fA-F]{2}){2})?\Z")
 _RULE = re.compile(r"[acb] ([0-9]+|\*):([0-9]+|\*) [rwm]{1,3}\Z")
-#: A device as vendors of hardware name it: ``nvidia.com/gpu=all``.
+#: A CDI device name: ``nvidia.com/gpu=all``.
 _CDI_DEVICE = re.compile(r"[A-Za-z][\w.-]*[A-Za-z0-9]/[A-Za-z][\w-]*[A-Za-z0-9]=[A-Za-z0-9][\w.:-]*\Z", re.ASCII)
 _MODE = re.compile(r"(?!.*(.).*\1)[rwm]+\Z")
 
 
 def parse_volume(value: str) -> tuple[str, str]:
-    """(source, all of it); without a source it is an anonymous volume at that path."""
+    """Returns (source, full value); no source means an anonymous volume at that path."""
     parts = [value] if len(value) < 3 else value.split(":")
     if not value:
         raise BadValue("invalid empty volume spec")
@@ -36,7 +36,7 @@ def parse_volume(value: str) -> tuple[str, str]:
 
 
 def parse_bindings(value: str) -> list[tuple[str, Spec]]:
-    """Ports of the container, ``80/tcp``, each with an address and port of the node."""
+    """Returns container ports (``80/tcp``), each with a host address and port."""
     if "=" in value:
         fields = {"protocol": "tcp", "published": "", "target": ""}
         for field in value.split(","):
@@ -63,7 +63,7 @@ def _exposed(value: str) -> list[str]:
 
 
 def _device(value: str) -> str | Spec:
-    """A device of the node in the container; by a vendor's name it stays a text."""
+    """Parses a host device mapping; a CDI name is returned as a string."""
     if _CDI_DEVICE.match(value):
         return value
     source, *rest = value.split(":")
@@ -183,7 +183,7 @@ def _stream(value: str) -> str:
 
 
 def _mac(value: str) -> str:
-    """The address in the form in which the CLI sends it."""
+    """Normalizes a MAC address as the CLI does."""
     return _matching(_MAC, "{} is not a valid mac address")(value).lower().replace("-", ":")
 
 

@@ -38,7 +38,7 @@ def _node(request: Request, snapshot: Snapshot) -> str | None:
 
 
 def _in(*states: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
-    """Offers containers in these states."""
+    """Returns a completion filter for containers in these states."""
 
     def matches(name: str, arguments: tuple[str, ...], snapshot: Snapshot) -> bool:
         container = find_container(snapshot, name)
@@ -56,7 +56,7 @@ async def _exit_codes(
     }
 
 
-#: All containers of one node: the same in each verb.
+#: Settings shared by the verbs that act on containers of one node.
 _COMMON: Mapping[str, Any] = MappingProxyType(
     {"sources": (Source.CONTAINER,), "node": _node, "alone": True, "look": compile.verify_write}
 )

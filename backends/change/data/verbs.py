@@ -24,7 +24,7 @@ from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
-#: Sizes in KiB that the swarm takes no more of, by noun.
+#: The swarm's size limits in KiB (exclusive), by noun.
 LIMITS = MappingProxyType({"config": 1000, "secret": 500})
 
 
@@ -37,7 +37,7 @@ def _flags(what: str) -> tuple[Flag, ...]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataCreate(Request):
-    """Makes a secret or a config."""
+    """Creates a secret or a config."""
 
     noun: ClassVar[str] = ""
     """``secret`` or ``config``."""
@@ -45,9 +45,9 @@ class DataCreate(Request):
     subject = "name"
     name: str
     file: str = ""
-    """Path of its content; ``-`` is standard input, empty is none (a secret of a driver)."""
+    """Path of the content; ``-`` is standard input, empty means none (a secret with a driver)."""
     content: bytes = field(default=b"", repr=False)
-    """What standard input holds, where it was typed here."""
+    """Text typed in the UI, used in place of standard input."""
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -101,7 +101,7 @@ class ConfigRemove(DataRemove):
 
 
 def content_of(request: DataCreate, env: CommandEnvironment) -> bytes:
-    """Reads the content of a new secret or config. Raises ``BadCommand`` where there is none or too much."""
+    """Reads the content of a new secret or config. Raises ``BadCommand`` if it is empty or too large."""
     source = "The text" if request.content else "STDIN" if request.file == "-" else request.file
     content = request.content or (env.read_input() if request.file == "-" else env.file(request.file, "FILE"))
     if not content:

@@ -1,4 +1,6 @@
-"""The next version of a config or secret, which cannot be changed: its name, and how services move over to it."""
+"""Rotation of configs and secrets, which are immutable: the next version's name, and the service updates that
+use it.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +20,10 @@ _NUMBERED = re.compile(r"((?:.*[-_.])?v?)(\d+)")
 
 
 def next_name(name: str, taken: Container[str]) -> str:
-    """Counts up the number that is the last part of a name, else adds ``_v2``: ``web_v3`` becomes ``web_v4``,
-    ``nginx-2024-01`` becomes ``nginx-2024-02``. Goes on to the first name that is not taken."""
+    """Returns the next unused name by incrementing a trailing number, or else appending ``_v2``.
+
+    ``web_v3`` becomes ``web_v4``; ``nginx-2024-01`` becomes ``nginx-2024-02``.
+    """
     while True:
         match = _NUMBERED.fullmatch(name)
         name = f"{match[1]}{int(match[2]) + 1:0{len(match[2])}}" if match is not None else f"{name}_v2"
@@ -35,7 +39,7 @@ def references(spec: Spec, noun: str, name: str) -> list[dict[str, Any]]:
 
 
 def rotation_update(service: str, old_references: list[dict[str, Any]], noun: str, old: str, new: str) -> ServiceUpdate:
-    """The update by which a service has another version in all places where it has the old one."""
+    """Returns the service update that replaces every reference to the old version with the new one."""
     part = CONFIGS if noun == "config" else SECRETS
     added = [part.show({**reference, part.name: new}) for reference in old_references]
     return ServiceUpdate(name=service, options=OptionSet.of(UPDATE, {f"{noun}-rm": [old], f"{noun}-add": added}))

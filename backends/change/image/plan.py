@@ -1,4 +1,4 @@
-"""Plans of ``docker image``: who uses an image, what becomes free, and the ways back."""
+"""Plans for ``docker image``: what uses an image, how much space is freed, and how to undo."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from backends.state.wording import listing, plural, size
 
 
 def on_node(snapshot: Snapshot) -> str:
-    """`` on worker-1`` where there are several nodes."""
+    """Returns `` on worker-1`` if there are several nodes."""
     return f" on {snapshot.node_name(snapshot.node_id)}" if len(snapshot.nodes) > 1 else ""
 
 
@@ -53,7 +53,7 @@ def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> P
 def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Undo:
     if request.options.flag("all-tags") or find_image(snapshot, request.name) is not None:
         return Undo(note="none: it was there before, maybe with other content")
-    # The pull may only give a name to an image that came by digest, and the last name takes the image with it.
+    # The pull may merely tag an image that was pulled by digest, and removing the last tag removes the image.
     pinned = (image for image in own_images(snapshot) if all("@" in name for name in image.tags))
     if any(repository(digest) == repository(with_tag(request.name)) for image in pinned for digest in image.digests):
         return Undo(note="none: the image may have been there before, by its digest")
@@ -81,7 +81,7 @@ def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
 
 
 def _variants(request: ImageRemove, snapshot: Snapshot) -> str:
-    """The platforms whose content alone is removed. The classic store has one per image, and removes it whole."""
+    """Returns the platforms to remove selectively. The classic store has one per image and removes the whole image."""
     return listing(request.platforms) if uses_containerd(snapshot) else ""
 
 
@@ -91,7 +91,7 @@ def _removal(request: ImageRemove, snapshot: Snapshot) -> ImageRemoval:
 
 
 def _losing_names(removal: ImageRemoval, snapshot: Snapshot) -> list[Image]:
-    """The images that lose a name and stay."""
+    """Returns the images that lose a name but are not deleted."""
     return [
         image
         for image in own_images(snapshot)
@@ -100,7 +100,7 @@ def _losing_names(removal: ImageRemoval, snapshot: Snapshot) -> list[Image]:
 
 
 def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
-    """The sentence on disk space. It gives an upper limit: listings do not tell which layers images share."""
+    """Describes the disk space freed, as an upper bound: listings do not show which layers images share."""
     images = {image.image_id: image for image in own_images(snapshot)}
     deleted_ids = {image.image_id for image in deleted}
     bases = {id for image in images.values() if image.image_id not in deleted_ids for id in image.ancestors}
@@ -163,7 +163,7 @@ def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> P
 
 
 def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
-    """The images of this node, by the argument that names them."""
+    """Maps each argument to the image on this node that it names."""
     store, images = ImageStore(snapshot), {image.image_id: image for image in own_images(snapshot)}
     return {name: images[id] for name in request.names if (id := store.resolve(name)[0]) in images}
 
@@ -171,7 +171,7 @@ def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
 async def read_platforms(
     request: ImageRemove, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImageRemove, Snapshot]:
-    """``Verb.complete`` of ``rmi --platform``: listings do not tell which platforms of an image are present."""
+    """``Verb.complete`` for ``rmi --platform``: listings do not show which platforms of an image are present."""
     images = dict(snapshot.images)
     for image in _named_images(request, snapshot).values() if _variants(request, snapshot) else ():
         details = await lookup.call("GET", f"/images/{image.image_id}/json?manifests=1")
@@ -230,7 +230,7 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
             if (Kind.IMAGE, snapshot.node_id) in snapshot.listed_on and not force:
                 yield error(f"No such image{on_node(snapshot)}: {text}", "IMAGE")
             continue
-        # With --force a name can be taken from an image in use, but that removes nothing.
+        # --force can untag an image that is in use, but that removes nothing.
         helps = text not in forced.refused and not forced.kept
         yield error(f"{text} {reason}.", "IMAGE", "remove them, or add --force" if helps else "remove them first")
 

@@ -1,4 +1,4 @@
-"""The images that ``docker image prune`` removes, less those that a service or its rollback needs."""
+"""Selects the images that ``docker image prune`` removes, except those that a service or its rollback needs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from backends.model import Image, Snapshot
 from backends.state.wording import listing
 
 ServiceImages = Mapping[str, Sequence[tuple[str, bool]]]
-"""(name of a service, true for its previous spec), by each tag, digest and short ID that names its image."""
+"""Maps each tag, digest and short ID of a service's image to (service name, whether it is the previous spec)."""
 
 _ID = re.compile(r"(?:sha256:)?([0-9a-f]{12,64})")
 
@@ -30,11 +30,11 @@ class ImagePruning:
     """What a prune does on one node."""
 
     removed: tuple[Image, ...]
-    """Children before their parents, else the largest first."""
+    """Children before their parents, otherwise largest first."""
     references: tuple[str, ...]
-    """What is sent to remove them, in order."""
+    """The references to delete, in order."""
     kept: tuple[tuple[Image, str], ...]
-    """Images that the flags select and no container uses, each with the reason why it stays."""
+    """Unused images that the flags select but that must be kept, each with the reason."""
 
 
 def service_images(snapshot: Snapshot) -> ServiceImages:
@@ -48,14 +48,17 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Tag and digest of a reference. A digest is the same in every repository, and the ID in the containerd store."""
+    """Returns a reference's tag and digest.
+
+    A digest is independent of the repository, and is the ID in the containerd store.
+    """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
     return {name if name != repository(name) else "", hexadecimal[1][:12] if hexadecimal else digest} - {""}
 
 
 def reason_to_keep(image: Image, specs: ServiceImages) -> str:
-    """Why an image stays although no container has it; empty where it may go."""
+    """Returns why an image must be kept although no container uses it; empty if it can be removed."""
     keys = {key for reference in (image.image_id, *image.tags, *image.digests) for key in _keys(reference)}
     users = sorted({user for key in keys for user in specs.get(key, ())})
     if current := [name for name, previous in users if not previous]:
@@ -64,7 +67,9 @@ def reason_to_keep(image: Image, specs: ServiceImages) -> str:
 
 
 def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
-    """Plans a prune. An image goes whole or keeps all its names: the engine also untags images that have to stay."""
+    """Plans a prune. An image is either removed or keeps all its names, whereas the engine also untags images that it
+    keeps.
+    """
     store = ImageStore(snapshot, prune_parents=_prunes_parents(request, snapshot))
     specs, mounted = service_images(snapshot), _mounted(snapshot, store)
     removed, references, kept = list[Image](), list[str](), list[tuple[Image, str]]()
@@ -100,7 +105,7 @@ def selected(request: ImagePrune, snapshot: Snapshot) -> list[Image]:
 
 
 def _mounted(snapshot: Snapshot, store: ImageStore) -> set[str]:
-    """IDs of the images that containers have as ``--mount type=image``."""
+    """Returns the IDs of the images that containers mount with ``--mount type=image``."""
     own = (container for container in snapshot.containers.values() if container.node_id in ("", snapshot.node_id))
     return {store.resolve(mount.name)[0] for container in own for mount in container.mounts if mount.type == "image"}
 
@@ -111,7 +116,7 @@ def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
 
 
 def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
-    """One ``DELETE`` for each name, or for the ID where there is none."""
+    """Returns one ``DELETE`` per name, or one for the ID of an untagged image."""
     tail = "" if _prunes_parents(request, snapshot) else query(noprune="1")
     return tuple(
         ApiCall("DELETE", f"/images/{image_segments(reference)}{tail}", missing_ok=True)
@@ -120,15 +125,17 @@ def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
 
 
 def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """True where a snapshot alone would select too many images: see ``complete``."""
+    """Checks whether the snapshot alone would select too many images; see ``complete``."""
     return "until" in request.filters and uses_containerd(snapshot)
 
 
 async def complete(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
-    """In the containerd store ``until`` counts from when each name was pulled or tagged, which only the engine knows.
-    Images that it does not list as old enough, under all their names, are planned as of unknown age."""
+    """Queries the engine for ``until``, which in the containerd store refers to when each name was pulled or tagged.
+
+    Images that the engine does not list as old enough under all their names are treated as having an unknown age.
+    """
     request, snapshot = await pruning.complete(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):
         return request, snapshot

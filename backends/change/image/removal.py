@@ -1,4 +1,7 @@
-"""What ``DELETE /images/…`` does in the classic image store and in containerd's; what can be pulled again. Pure."""
+"""Simulates ``DELETE /images/…`` in the classic and containerd image stores, and finds what can be pulled again.
+
+Pure.
+"""
 
 from __future__ import annotations
 
@@ -19,20 +22,22 @@ class ImageRemoval:
     """The effect of removing some references, in order."""
 
     untagged: tuple[str, ...]
-    """Names that go, as in ``Image.tags``."""
+    """Removed names, as in ``Image.tags``."""
     deleted: tuple[Image, ...]
-    """Images that go. An intermediate image, which no snapshot lists, has only its ID and node."""
+    """Deleted images. Intermediate images are not in any snapshot, so they have only an ID and a node."""
     refused: Mapping[str, str]
-    """Why the engine refuses a reference, as the rest of a sentence that begins with it."""
+    """Why the engine refuses each reference, as a sentence fragment that follows the reference."""
     kept: Mapping[str, str]
-    """Why an image stays although it loses its last name, by image ID."""
+    """Why an image is kept although it loses its last name, by image ID."""
 
 
 def image_removal(
     references: Sequence[str], snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True
 ) -> ImageRemoval:
-    """Predicts one ``DELETE /images/…`` for each reference on the snapshot's own node. A refusal does not stop the
-    references after it."""
+    """Predicts the effect of one ``DELETE /images/…`` per reference on the snapshot's node.
+
+    A refusal does not affect later references.
+    """
     store = ImageStore(snapshot, force=force, prune_parents=prune_parents)
     refused = {reference: reason for reference in references if (reason := store.remove(reference))}
     return ImageRemoval(tuple(store.untagged), tuple(store.deleted), refused, store.kept)
@@ -44,7 +49,7 @@ def can_be_pulled(image: Image, snapshot: Snapshot) -> bool:
 
 
 def registry_digests(image: Image, snapshot: Snapshot) -> list[str]:
-    """The references with a digest under which a registry is known to have had an image."""
+    """Returns the digest references under which a registry is known to have had the image."""
     # The containerd store gives every named image a digest, which is its ID. That says nothing about a registry.
     pulled = [digest for digest in image.digests if _digest(digest) != image.image_id]
     specs = (name for service in snapshot.services.values() for name in (service.image, service.previous_image))
@@ -53,7 +58,9 @@ def registry_digests(image: Image, snapshot: Snapshot) -> list[str]:
 
 
 def pull_reference(image: Image, snapshot: Snapshot) -> str:
-    """The name that pulls an image again, one of its own if possible; empty without evidence of a registry."""
+    """Returns a reference to pull the image again, preferably one of its tags; empty if no registry is known to have
+    it.
+    """
     proven = registry_digests(image, snapshot)
     repositories = set(map(repository, proven))
     return next((tag for tag in image.tags if repository(tag) in repositories), proven[0] if proven else "")
@@ -65,12 +72,12 @@ def own_images(snapshot: Snapshot) -> list[Image]:
 
 
 def uses_containerd(snapshot: Snapshot) -> bool:
-    """True where the snapshot's own engine has the containerd image store."""
+    """Checks whether the snapshot's engine uses the containerd image store."""
     return snapshot.engine is not None and snapshot.engine.containerd_store
 
 
 def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
-    """The names of the running containers, and of the stopped ones, that have an image or a volume."""
+    """Returns the names of the (running, stopped) containers that use an image or a volume."""
     index = relations(snapshot)
     if isinstance(resource, Image):
         users = tuple(
@@ -102,7 +109,7 @@ def _digest(reference: str) -> str:
 
 
 class ImageStore:
-    """The images of one engine while references are removed from it."""
+    """A simulated image store of one engine, from which references can be removed."""
 
     def __init__(self, snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True) -> None:
         self._snapshot, self._force, self._prune_parents = snapshot, force, prune_parents
@@ -124,14 +131,14 @@ class ImageStore:
         self.kept: dict[str, str] = {}
 
     def remove(self, reference: str) -> str:
-        """Removes a name or an ID; returns why the engine refuses, or nothing."""
+        """Removes a name or an ID. Returns why the engine would refuse, or an empty string."""
         image_id, name = self.resolve(reference)
         if not image_id:
             return NO_SUCH_IMAGE
         return self._remove_containerd(image_id, name) if self._containerd else self._remove_classic(image_id, name)
 
     def resolve(self, reference: str) -> tuple[str, str]:
-        """(image ID, name as the engine reads it). The name is empty for an ID; both are empty for no image."""
+        """Returns (image ID, normalized name). The name is empty for an ID; both are empty if no image matches."""
         name = with_tag(reference)
         digest = _digest(name)
         if digest and not self._containerd:
@@ -156,7 +163,7 @@ class ImageStore:
             if single and not self._force and (reason := self._in_use(image_id)):
                 return reason
             self._untag(image_id, [name])
-            # The digests of a repository go with its last tag.
+            # A repository's digests are removed with its last tag.
             siblings = [other for other in names if repository(other) == repository(name)]
             if "@" not in name and all("@" in other for other in siblings):
                 self._untag(image_id, siblings)
@@ -221,7 +228,7 @@ class ImageStore:
         return f"is used by {stopped}, stopped" if stopped and not only_running else ""
 
     def has_children(self, image_id: str) -> str:
-        """Names the images that are built on one, as the rest of a sentence; empty where none is left."""
+        """Returns a sentence fragment naming the images built on this one; empty if none remain."""
         if not any(child in self.names for child in self._children.get(image_id, ())):
             return ""
         built_on_it = (self._images[id] for id in self.names if image_id in self._images[id].ancestors)

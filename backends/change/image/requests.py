@@ -1,4 +1,4 @@
-"""The commands of ``docker image`` that change something, and the calls that the docker CLI makes for them."""
+"""The mutating ``docker image`` commands and the API calls that the docker CLI makes for them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends.change.request import ManyNamed, OneNamed, Request
 from backends.change.steps import Recorder, image_segments, query
 from backends.model import Kind, Snapshot
 
-#: Seconds that removing gigabytes may take.
+#: In seconds; removing gigabytes takes a while.
 _PRUNE_TIMEOUT = 600.0
 
 
@@ -89,13 +89,13 @@ class ImagePrune(Prune):
     kind = Kind.IMAGE
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        # In the containerd store label!=KEY=VALUE keeps the images without that key too, and a ! behind the key turns
-        # it round again.
+        # In the containerd store, label!=KEY=VALUE also keeps images without that key, and a ! after the key negates
+        # the filter again.
         applies = uses_containerd(snapshot) and ("=" in label or label.endswith("!"))
         return (label.partition("=")[0],) if applies else ()
 
     def validate(self, snapshot: Snapshot) -> PruneFilter:
-        # The CLI sends a value of its own, which the engine wants no other to contradict.
+        # The CLI sends its own value, and the engine rejects a contradicting one.
         opposite = ("1", "true") if self.options.flag("all") else ("0", "false")
         for value in self.filters.get("dangling", ()):
             if value in opposite:
@@ -104,7 +104,7 @@ class ImagePrune(Prune):
 
 
 async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
-    """The credentials for its registry go along."""
+    """``docker image pull``; sends the registry's credentials."""
     if problem := reference_error(request.name):
         raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)
@@ -118,7 +118,6 @@ async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) 
 
 
 def _without_tag(text: str) -> str:
-    """The reference without its tag."""
     head, _, tag = text.rpartition(":")
     return text if not head or "/" in tag else head
 

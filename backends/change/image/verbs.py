@@ -16,7 +16,7 @@ from backends.change.verb import Verb
 from backends.model import Kind
 from backends.state.wording import plural
 
-#: What all of them have in common.
+#: Settings shared by all image verbs.
 _COMMON: Mapping[str, Any] = MappingProxyType({"needs": frozenset({Kind.IMAGE, Kind.CONTAINER}), "alone": True})
 
 VERBS = (

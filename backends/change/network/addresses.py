@@ -1,4 +1,4 @@
-"""Addresses of one network: holders, and the next free ones. Pure."""
+"""IP addresses in a network: what uses them, and which are free. Pure."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from backends.model import Network, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
 
-#: Addresses that are walked through at most to find free ones.
+#: Maximum number of addresses scanned for free ones.
 _MAX_SCAN = 65_536
 
 
 @dataclass(frozen=True, slots=True)
 class AddressChoice:
-    """An address and what is to be said of it."""
+    """An address offered as a completion."""
 
     address: str
     description: str
@@ -25,7 +25,7 @@ class AddressChoice:
 
 
 def subnets_of(network: Network, version: int) -> tuple[Subnet, ...]:
-    """Its subnets of IPv4 or IPv6 that can be read."""
+    """Returns the network's valid IPv4 or IPv6 subnets."""
     return tuple(s for s in map(read, network.subnets) if s is not None and s.version == version)
 
 
@@ -77,7 +77,7 @@ def _on(node_id: str, snapshot: Snapshot) -> str:
 
 
 def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
-    """(subnet, the part of it that is given out)."""
+    """Yields (subnet, allocation range)."""
     for config in network.ipam.configs:
         subnet, pool = read(config.subnet), read(config.ip_range or config.subnet)
         if subnet is not None and pool is not None and subnet.version == pool.version == version:
@@ -85,14 +85,16 @@ def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
 
 
 def reserved_kind(address: object, subnet: Subnet) -> str:
-    """``network`` or ``broadcast`` for the two addresses of an IPv4 subnet that nobody can have; empty for others."""
+    """Returns ``network`` or ``broadcast`` for the two reserved addresses of an IPv4 subnet, otherwise an empty
+    string.
+    """
     if subnet.version == 6 or subnet.prefixlen > 30:
         return ""
     return "network" if address == subnet[0] else "broadcast" if address == subnet[-1] else ""
 
 
 def free_addresses(network: Network, snapshot: Snapshot, version: int, count: int) -> tuple[str, ...]:
-    """The next free ones in order, at most ``count``."""
+    """Returns up to ``count`` free addresses, in order."""
     held = holders_of_addresses(network, snapshot)
     addresses: list[str] = []
     for subnet, pool in _pools(network, version):
@@ -106,7 +108,7 @@ def free_addresses(network: Network, snapshot: Snapshot, version: int, count: in
 
 
 def far_address(network: Network, snapshot: Snapshot) -> str:
-    """A free IPv4 address at about four fifths of the first range: the engine gives them out from the front."""
+    """Returns a free IPv4 address about four fifths into the first range, since the engine allocates from the start."""
     held = holders_of_addresses(network, snapshot)
     for subnet, pool in _pools(network, 4):
         if pool.num_addresses < 32:
@@ -122,8 +124,10 @@ def far_address(network: Network, snapshot: Snapshot) -> str:
 def choices(
     network: Network, snapshot: Snapshot, typed: str, version: int = 4, limit: int = 5
 ) -> tuple[AddressChoice, ...]:
-    """Completes an address: free ones that begin with the typed text, and one in use, with its holder.
-    Without text the next free one comes first."""
+    """Completes an address: free addresses that start with the typed text, plus one in use with its holder.
+
+    If nothing is typed, the next free address comes first.
+    """
     following = free_addresses(network, snapshot, version, 2 if not typed else 64)
     far = far_address(network, snapshot) if version == 4 else ""
     offered = [AddressChoice(a, "the next free one" if number == 0 else "free") for number, a in enumerate(following)]
@@ -155,7 +159,7 @@ def _fits(text: str, network: Network, version: int) -> bool:
 
 
 def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:
-    """(why an address cannot be one of a network, what would be right); empty where it can be."""
+    """Returns (problem, hint) if the address is not valid for the network, otherwise two empty strings."""
     own = subnets_of(network, version)
     hint = f"an IPv{version} address of {listing([str(s) for s in own])}" if own else f"an IPv{version} address"
     try:
@@ -173,7 +177,7 @@ def address_problem(text: str, version: int, network: Network) -> tuple[str, str
 
 
 def describe_capacity(network: Network, snapshot: Snapshot) -> str:
-    """``244 of 253 free``; empty where that is not known."""
+    """Returns ``244 of 253 free``; empty if unknown."""
     use = relations(snapshot).addresses(network)
     if use.size is None:
         return ""

@@ -1,4 +1,4 @@
-"""``docker network``: what the engine would refuse, or take and never make work."""
+"""Checks ``docker network`` commands for what the engine would reject, or accept although it cannot work."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _SWARM_DRIVERS = frozenset({"overlay"})
 
 
 def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """A new network."""
+    """Checks ``network create``."""
     options = request.options
     driver = options.text("driver", "bridge")
     swarm_scope = driver in _SWARM_DRIVERS or options.text("scope") == "swarm"
@@ -58,7 +58,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) ->
 
 
 def is_valid_name(name: str) -> bool:
-    """Tells whether a name is valid for a new swarm network, whether or not it is taken."""
+    """Checks whether a name is valid for a new swarm network, even if it is already in use."""
     return not any(check_name(name, "")) and name not in PREDEFINED
 
 
@@ -108,7 +108,7 @@ def _subnets(
 ) -> Iterator[Diagnostic]:
     options = request.options
     overlay = options.text("driver", "bridge") == "overlay"
-    # A configuration takes no addresses itself, and may be of a LAN that its node is on.
+    # A config-only network allocates no addresses, and may describe a LAN that its node is on.
     used = subnets.used_subnets(snapshot, routes) if not options.flag("config-only") else ()
     requested = strings(options, "subnet")
     if not requested and not options.flag("config-only") and not options.text("config-from"):
@@ -147,7 +147,7 @@ def _subnets(
 def _pool(
     overlay: bool, swarm_scope: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
-    """Without a subnet the engine takes the next of its pools."""
+    """Checks that the address pools have a free subnet, which the engine needs if none is given."""
     if (swarm_scope and not overlay) or Kind.NETWORK not in snapshot.listed:
         return
     own = [t for t in used if t.network is None or overlay == t.network.is_swarm]
@@ -166,7 +166,7 @@ def _overlaps(
 ) -> Iterator[Diagnostic]:
     diagnostics = list(_overlapped(subnet, request, overlay, snapshot, used))
     worst = max((one.severity for one in diagnostics), default=None)
-    # A single error is enough; of warnings show two.
+    # Show one error, or up to two warnings.
     yield from [one for one in diagnostics if one.severity is worst][: 1 if worst is Severity.ERROR else 2]
 
 
@@ -180,7 +180,7 @@ def _overlapped(
         if other.network is None:
             if parent and other.interface == parent:
                 continue  # macvlan and ipvlan are on the network of their parent
-            # A bridge is on this node only: its route there takes the place of the one that was.
+            # A bridge is local to this node, where its route replaces the existing one.
             affects_swarm = overlay or any(route.node_id == snapshot.node_id for route in other.routes)
             if affects_swarm and _holds_nodes(other, snapshot):
                 yield error(f"{same}: nodes would lose contact with each other.", "subnet", offered)
@@ -195,7 +195,7 @@ def _overlapped(
 
 
 def _holds_nodes(other: subnets.UsedSubnet, snapshot: Snapshot) -> bool:
-    """Tells whether nodes of the swarm reach each other through a route."""
+    """Checks whether a route's subnet contains the address of a swarm node."""
     for node in snapshot.nodes.values():
         try:
             if node.address and ip_address(node.address) in other.subnet:
@@ -215,19 +215,21 @@ def parent_of(request: NetworkCreate) -> str:
 def suggest_subnets(
     subnet: Subnet | None, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet], overlay: bool
 ) -> tuple[str, ...]:
-    """Subnets that are free, as large as the one that is meant, beside it first; else the next of the pools."""
+    """Suggests free subnets of the same size as ``subnet``, nearby ones first; without it, the next free ones in the
+    pools.
+    """
     among = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
     return subnets.free_subnets(used, among)
 
 
 def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Ranges to search for other subnets: beside the one given, then the pools."""
+    """Returns the ranges to search for alternatives: next to the given subnet, then the pools."""
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)
     wide = max(8, subnet.prefixlen - 8)
     beside = (str(subnet.supernet(new_prefix=min(wide, subnet.prefixlen))), subnet.prefixlen)
     pools = tuple((pool, max(size, subnet.prefixlen)) for pool, size in subnets.pools(snapshot, overlay))
-    # A subnet larger than those of the pool was hardly meant: the pool's own come first.
+    # A subnet larger than the pool's subnet size is probably a mistake, so the pools come first.
     return (*pools, beside) if overlay and pools and subnet.prefixlen < pools[0][1] else (beside, *pools)
 
 
@@ -255,7 +257,7 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
 
 
 def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
-    """A configuration for others, and a network that is made from one."""
+    """Checks ``--config-only`` and ``--config-from``."""
     options = request.options
     if options.flag("config-only"):
         wide = [flag for flag in ("ingress", "internal", "attachable") if options.flag(flag)]
@@ -277,7 +279,7 @@ def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
 
 
 def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
-    """Addresses of a subnet that nobody can have."""
+    """Rejects a gateway that is the network or broadcast address."""
     requested = [subnet for subnet in map(subnets.read, strings(request.options, "subnet")) if subnet is not None]
     for text in strings(request.options, "gateway"):
         try:
@@ -290,7 +292,7 @@ def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
 
 
 def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """A container to a network."""
+    """Checks ``network connect``."""
     network, container = find_network(snapshot, request.network), find_container(snapshot, request.container)
     yield from unknown((request.network,), snapshot, Kind.NETWORK)
     yield from unknown((request.container,), snapshot, Kind.CONTAINER)
@@ -382,7 +384,7 @@ def _names(container: Container, network: Network, snapshot: Snapshot) -> tuple[
 
 
 def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """A container from a network."""
+    """Checks ``network disconnect``."""
     network = find_network(snapshot, request.network)
     container = find_container(snapshot, request.container)
     for kind, name in ((Kind.NETWORK, request.network), (Kind.CONTAINER, request.container)):
@@ -398,7 +400,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckCon
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Networks that somebody uses, by name."""
+    """Checks ``network rm`` for networks that are in use, naming their users."""
     index, removed = relations(snapshot), set[str]()
     for name in request.names:
         network = find_network(snapshot, name)
@@ -431,7 +433,7 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
                 "NETWORK",
                 f"{command_line('docker network disconnect', network.name)} for each first",
             )
-        removed.add(network.id)  # one that is made from another goes first
+        removed.add(network.id)  # a network created from a config-only one must be removed first
         others = (one for one in snapshot.networks.values() if network.config_only and one.id not in removed)
         dependents = [one.name for one in others if one.config_from == network.name]
         if dependents:

@@ -1,4 +1,4 @@
-"""``docker network``: from a request to what the CLI sends (docker/cli ``cli/command/network``)."""
+"""Compiles ``docker network`` requests into the CLI's API calls (docker/cli ``cli/command/network``)."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def new_network(request: NetworkCreate, api_version: str = "") -> Spec:
 
 
 def strings(options: OptionSet, flag: str) -> list[str]:
-    """The values of a flag that takes several at once, separated by commas."""
+    """Returns the values of a flag that accepts comma-separated lists."""
     parse = NetworkCreate.flags.get(flag, NetworkConnect.flags.get(flag))
     return [text for value in options.values(flag) for text in (parse.type.parse(value) if parse else [value])]
 
@@ -99,7 +99,7 @@ def _assign_to_subnets(
 
 
 def _within(inner: str, subnet: str) -> bool:
-    """Tells whether an address, or the first one of a network, lies in a subnet. Raises ``BadCommand``."""
+    """Checks whether an address, or a network's first address, is in a subnet. Raises ``BadCommand``."""
     try:
         network = ipaddress.ip_network(subnet, strict=False)
     except ValueError:
@@ -122,7 +122,7 @@ async def create(request: NetworkCreate, recorder: Recorder, env: CommandEnviron
 
 
 async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``network connect``: always a complete endpoint."""
+    """``network connect``; always sends a complete endpoint."""
     options = request.options
     addresses: Spec = {}
     assign(addresses, "IPv4Address", options.text("ip"))
@@ -165,7 +165,7 @@ def _membership(request: NetworkConnect | NetworkDisconnect, recorder: Recorder,
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Looks whether a container was connected or disconnected."""
+    """Checks whether a connect or disconnect whose response was lost took effect."""
     _, _, network, action = map(unquote, step.path.split("/"))
     try:
         inspected = await engine.call("GET", f"/containers/{segment(str(nested(step.body, 'Container')))}/json")
@@ -178,7 +178,7 @@ async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
 
 
 def driver_options(texts: Sequence[str]) -> dict[str, str]:
-    """``KEY=VALUE`` each. Raises ``BadCommand``."""
+    """Parses ``KEY=VALUE`` strings. Raises ``BadCommand``."""
     options: dict[str, str] = {}
     for text in texts:
         key, separator, value = text.partition("=")
@@ -195,7 +195,7 @@ async def disconnect(request: NetworkDisconnect, recorder: Recorder, env: Comman
 
 
 async def remove(request: NetworkRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``network rm``: looks at each first, as the CLI does to ask about the routing mesh."""
+    """``network rm``; inspects each network first, as the CLI does to warn about the routing mesh."""
     for name in request.names:
         path = f"/networks/{name_segment('network', name)}"
         with contextlib.suppress(NotFound):

@@ -1,7 +1,7 @@
-"""Options of network drivers that are known: what each is for, what it takes. Pure.
+"""Known network driver options, with their purpose and accepted values. Pure.
 
-From moby's ``libnetwork/drivers`` and ``netlabel``, and Docker's manual. Others may be given all the same: plugins
-have their own, and newer engines more.
+Taken from moby's ``libnetwork/drivers`` and ``netlabel``, and Docker's manual. Other options are still allowed: plugins
+have their own, and newer engines add more.
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from types import MappingProxyType
 
-#: Drivers that every engine brings and that networks can be made of, in the order in which they are offered.
+#: Built-in drivers that can create networks, in the order in which they are offered.
 BUILT_IN = ("bridge", "overlay", "macvlan", "ipvlan")
-#: Drivers of which there is one network on each node, and never another.
+#: Drivers with exactly one network per node.
 SINGLE = ("host", "null")
 MTU = "com.docker.network.driver.mtu"
 ENCRYPTED = "encrypted"
@@ -28,11 +28,11 @@ class DriverOption:
 
     key: str
     accepts: str
-    """``true or false``, ``a number``, …: what may stand behind ``=``."""
+    """Describes the accepted values: ``true or false``, ``a number``, …."""
     help: str
-    """Its effect, as a sentence part."""
+    """The option's effect, as a sentence fragment."""
     values: tuple[str, ...] = ()
-    """All that it takes, where these are few."""
+    """All accepted values, if there are only a few."""
 
 
 _BOOL = ("true", "false")
@@ -98,23 +98,23 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
         ),
     }
 )
-#: Shorter or older names of the same, as engines take them.
+#: Shorter or older option names that engines accept.
 _ALIASES = MappingProxyType({"com.docker.network.mtu": MTU, "com.docker.network.bridge.mtu": MTU})
 
 
 def options_of(driver: str) -> tuple[DriverOption, ...]:
-    """Known options of a driver; none of a plugin."""
+    """Returns a driver's known options; empty for a plugin."""
     return OPTIONS.get(driver, ())
 
 
 def option_of(driver: str, key: str) -> DriverOption | None:
-    """Finds an option by its key; ``None`` where it is not known."""
+    """Finds an option by key; ``None`` if it is unknown."""
     canonical = _ALIASES.get(key, key)
     return next((one for one in options_of(driver) if one.key == canonical), None)
 
 
 def value_problem(option: DriverOption, value: str) -> str:
-    """Why a value cannot be, as a sentence; empty where it may be."""
+    """Returns why a value is invalid, or an empty string if it is valid."""
     if option.key == MTU:
         return (
             ""

@@ -1,4 +1,4 @@
-"""A new ingress network: the services that publish ports through the old one pause meanwhile. Pure."""
+"""Replaces the ingress network, temporarily unpublishing the ports of the services that use it. Pure."""
 
 from __future__ import annotations
 
@@ -14,18 +14,17 @@ from backends.state.wording import listing, plural
 
 
 def ingress_of(snapshot: Snapshot) -> Network | None:
-    """The network that carries published ports to every node."""
     return next((network for network in snapshot.networks.values() if network.ingress), None)
 
 
 def publishers(snapshot: Snapshot) -> tuple[Service, ...]:
-    """Services with ports that every node answers: the engine refuses to remove the network while there are any."""
+    """Returns the services with ingress ports, which prevent the engine from removing the network."""
     services = (s for s in snapshot.services.values() if any(port.mode == "ingress" for port in s.ports))
     return tuple(sorted(services, key=lambda service: service.name))
 
 
 def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
-    """Takes the ports off, replaces the network, and puts them back; just creates it where there is none."""
+    """Unpublishes the ports, replaces the network and republishes them; only creates the network if there is none."""
     old, services = ingress_of(snapshot), publishers(snapshot)
     if old is None or not isinstance(request, NetworkCreate):
         return request
@@ -66,7 +65,7 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
 
 
 def _targets(service: Service) -> list[str]:
-    """Target ports, as ``--publish-rm`` takes them; it takes those of mode host with the same target along."""
+    """Returns the target ports for ``--publish-rm``, which also removes host-mode ports with the same target."""
     return list(dict.fromkeys(f"{port.target}/{port.protocol}" for port in service.ports if port.mode == "ingress"))
 
 

@@ -1,4 +1,4 @@
-"""Effects of a network on a container: default gateway, peers, and services that find it by name. Pure."""
+"""How a network affects a container: default gateway, peers, and services that refer to it by name. Pure."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from backends.state.wording import listing
 
 
 def gateway_network(container: Container, network: Network, priority: int, snapshot: Snapshot) -> tuple[str, bool]:
-    """(name of the network with the default gateway once it is connected, whether it was before); empty without one.
+    """Returns (network that provides the default gateway after connecting, whether that is unchanged).
 
-    As libnetwork chooses: the highest priority, then the first by name; internal networks have no gateway, and an
-    overlay's is the bridge docker_gwbridge.
+    The name is empty if there is no gateway. Follows libnetwork: highest priority, then first by name; internal
+    networks have no gateway, and an overlay's gateway is docker_gwbridge.
     """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
@@ -32,7 +32,7 @@ def gateway_network(container: Container, network: Network, priority: int, snaps
 
 
 def _default_gateway(networks: Sequence[Network]) -> str:
-    """The default gateway of containers on some networks, all of the same priority."""
+    """Returns the network that provides the default gateway among networks of equal priority."""
     bridged = sorted(n.name for n in networks if not n.internal and n.driver not in ("overlay", "host", "null"))
     if bridged:
         return bridged[0]
@@ -40,7 +40,7 @@ def _default_gateway(networks: Sequence[Network]) -> str:
 
 
 def peers(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
-    """Services and containers on a network, but not the one that is meant."""
+    """Returns the services and other running containers on a network."""
     index = relations(snapshot)
     service_names = [s.name for s in index.services_on(network)]
     return service_names + [
@@ -51,7 +51,7 @@ def peers(container: Container, network: Network, snapshot: Snapshot) -> list[st
 
 
 def referring_services(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
-    """Services that name a container, and so find it over the network."""
+    """Returns the services on the network that refer to the container by name or alias."""
     attached = relations(snapshot).attachment(container, network)
     names = {container.name, *(attached.aliases if attached is not None else ())}
     return [
@@ -62,8 +62,10 @@ def referring_services(container: Container, network: Network, snapshot: Snapsho
 
 
 def describe_lost_peers(container: Container, network: Network, snapshot: Snapshot) -> str:
-    """Tells who can no longer reach a running container once it is off a network, and who still can by another one.
-    The engine does not list open connections: the sentence only says that they break."""
+    """Describes which peers lose access to a running container when it leaves a network, and which still have a path.
+
+    The engine does not list open connections, so the message only says that they break.
+    """
     index = relations(snapshot)
     rest = [n for n in snapshot.networks.values() if n.id != network.id and index.attachment(container, n) is not None]
     others = [name for name in peers(container, network, snapshot) if name != container.service_name]
@@ -88,12 +90,12 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
 
 
 def _exposed_ports(container: Container) -> list[PortBinding]:
-    """The ports that it says it listens on, each once."""
+    """Returns the container's declared ports, without duplicates."""
     return list({(p.container_port, p.protocol): p for p in container.ports}.values())
 
 
 def disconnect_facts(container: Container, network: Network, snapshot: Snapshot) -> list[tuple[str, str]]:
-    """(word, sentence part) of what is to be known before a container is detached."""
+    """Returns (label, text) facts to show before a container is disconnected."""
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
     rest = [n for n in attached_networks if n.id != network.id]

@@ -1,4 +1,4 @@
-"""From Docker 28.1 on, a manager refuses ``--config-from`` unless it has that configuration itself. Pure."""
+"""Since Docker 28.1, a manager rejects ``--config-from`` unless it has that config-only network itself. Pure."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from backends.change.network.requests import NetworkCreate
 from backends.change.plan_summary import Together
 from backends.model import EngineInfo
 
-#: A parent that no node has: a task is rejected there, rather than started on a network that leads nowhere.
+#: A parent that no node has, so that a task is rejected there instead of starting on a dead-end network.
 _OPTIONS = OptionSet.of(NetworkCreate.flags, {"config-only": ["true"], "opt": [f"{PARENT}=left-out"]})
 
 
 def with_placeholder(change: Together, manager: EngineInfo | None) -> Together:
-    """Adds a configuration without an interface to a ``shared_network`` that leaves out the manager that creates it."""
+    """Adds a placeholder config-only network to a ``shared_network`` that excludes the manager creating it."""
     *configurations, network = change.parts
     if manager is None or newer("1.49", manager.api_version) or any(c.node == manager.name for c in configurations):
         return change

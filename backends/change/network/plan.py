@@ -1,4 +1,4 @@
-"""Plans of ``docker network``, and the ways back."""
+"""Plans and undo commands for ``docker network``."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
-    """With the network, as far as others are judged by it."""
+    """Returns the snapshot with the new network added, in enough detail to check later commands."""
     options = request.options
     driver, scope = options.text("driver", "bridge"), options.text("scope", "local")
     node = find_node(snapshot, request.node) if request.node else None
@@ -69,7 +69,9 @@ def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
 
 
 def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
-    """Without the networks, those of its node where others have some of these names."""
+    """Returns the snapshot without the networks; if several nodes have such names, only the request's node is
+    affected.
+    """
     node = find_node(snapshot, request.node) if request.node else None
     node_view = seen_from(snapshot, node.id) if node is not None else snapshot
     networks = [network for name in request.names if (network := find_network(node_view, name)) is not None]
@@ -157,14 +159,17 @@ def _used(users: Users) -> str:
 
 
 def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
-    """Networks that a prune removes: made by people, used by no service and no container, a stopped one included,
-    of this node or of the swarm, and let through by the filters."""
+    """Returns the networks that a prune removes.
+
+    These are the user-defined networks of this node or the swarm that match the filters and that no service or
+    container (even a stopped one) uses.
+    """
     unused = (n for n in user_defined_networks(snapshot, _own(snapshot)) if reason_to_keep(n, snapshot) is None)
     return tuple(sorted(filter(matcher(request, snapshot), unused), key=lambda network: network.name))
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """The node whose networks a typed line means; a plain engine's are of no node."""
+    """Returns the node IDs whose networks a typed command refers to; a standalone engine's networks have none."""
     return ("", snapshot.node_id)
 
 
@@ -184,19 +189,19 @@ def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Makes the network again, where it is one that is known."""
+    """Recreates the network, if it is in the snapshot."""
     network = find_network(snapshot, request.names[0]) if len(request.names) == 1 else None
     return Undo(recreate_request(network), "it gets a new ID") if network is not None else Undo(note=UNDO_RECREATE)
 
 
 def undo_disconnect(request: NetworkDisconnect, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Connects the container again, with the aliases that it has."""
+    """Reconnects the container with its current aliases."""
     container = find_container(snapshot, request.container)
     network = find_network(snapshot, request.network)
     attachment = (
         relations(snapshot).attachment(container, network) if container is not None and network is not None else None
     )
-    # The head of its own ID answers on every network.
+    # The container's short ID resolves on every network anyway.
     aliases = (
         [a for a in attachment.aliases if container is not None and not container.id.startswith(a)]
         if attachment

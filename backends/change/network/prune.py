@@ -1,7 +1,7 @@
-"""Networks that a prune removes or keeps on the nodes asked, each with its reason. Pure.
+"""Decides which networks a prune removes or keeps on the queried nodes, and why. Pure.
 
-The engine's own prune forgets that a stopped container counts as a user, and takes what fell out of use meanwhile.
-Here each network is named, looked at, and removed by name on its own node.
+The engine's own prune ignores stopped containers and also removes networks that became unused after the preview. Here
+each network is listed, checked, and removed by name on its own node.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from backends.change.network.users import GATEWAY, PREDEFINED, users_of
 from backends.model import RUNNING, Network, Snapshot
 from backends.state.wording import listing, plural
 
-#: Networks younger than this many seconds are not marked: somebody may be about to use them.
+#: Networks younger than this many seconds are not preselected: they may be about to be used.
 MIN_PRUNE_AGE = 3600.0
 _COMPOSE = "com.docker.compose.project"
 
@@ -24,34 +24,34 @@ class UnusedNetwork:
 
     network: Network
     node: str
-    """Host name; ``swarm`` for those of all nodes."""
+    """Hostname, or ``swarm`` for a swarm-scoped network."""
     why: str
     marked: bool = True
-    """Marked networks are removed unless a person unmarks them."""
+    """Marked networks are removed unless the user unmarks them."""
 
 
 @dataclass(frozen=True, slots=True)
 class KeptNetwork:
-    """A network, or several alike, that stays."""
+    """A network, or a group of similar networks, that the prune keeps."""
 
     name: str
     why: str
     driver: str = ""
     node: str = ""
     at_risk: bool = False
-    """True where the engine's own prune would remove it all the same."""
+    """True if the engine's own prune would remove it anyway."""
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkPruning:
-    """All of it."""
+    """The networks that a prune removes and keeps."""
 
     unused: tuple[UnusedNetwork, ...] = ()
     kept: tuple[KeptNetwork, ...] = ()
 
 
 def user_defined_networks(snapshot: Snapshot, node_ids: Collection[str]) -> Iterator[Network]:
-    """Networks that people made and that can be removed from here: those of the swarm, and of the nodes ``asked``."""
+    """Yields the user-defined networks that can be removed from here: swarm-scoped ones and those on ``node_ids``."""
     for network in snapshot.networks.values():
         if network.name in PREDEFINED or network.ingress or network.name == GATEWAY:
             continue
@@ -69,8 +69,11 @@ def plan_pruning(
     label: str = "",
     allowed: Callable[[Network], bool] = lambda _: True,
 ) -> NetworkPruning:
-    """Plans a prune. ``asked`` are IDs of nodes; ``older`` in seconds and ``label`` (``KEY`` or ``KEY=VALUE``)
-    let only such networks go, and so does ``allowed``: the ``pruneFilters`` of docker's configuration."""
+    """Plans a prune of the given nodes.
+
+    Only networks that pass ``older`` (seconds), ``label`` (``KEY`` or ``KEY=VALUE``) and ``allowed`` (``pruneFilters``
+    in docker's configuration) are removed.
+    """
     unused: list[UnusedNetwork] = []
     swarm: list[Network] = []
     retained: list[KeptNetwork] = []
@@ -98,7 +101,7 @@ def plan_pruning(
 
 
 def _missing(missing: Sequence[tuple[str, str]]) -> list[KeptNetwork]:
-    """Nodes that were not asked, by reason."""
+    """Returns rows for the nodes that were not checked, grouped by reason."""
     reasons: dict[str, list[str]] = {}
     for name, why in missing:
         reasons.setdefault(why, []).append(name)
@@ -115,7 +118,7 @@ def _where(network: Network, snapshot: Snapshot) -> str:
 
 
 def reason_to_keep(network: Network, snapshot: Snapshot) -> KeptNetwork | None:
-    """The reason to keep a network; ``None`` where nothing uses it."""
+    """Returns why a network must be kept, or ``None`` if it is unused."""
     services, containers = users_of(network, snapshot)
     driver, where = network.driver, _where(network, snapshot)
     stopped = [c.name for c in containers if c.state not in RUNNING]
@@ -159,7 +162,7 @@ def _unused_row(network: Network, snapshot: Snapshot, now: float) -> UnusedNetwo
 def _summary_rows(
     swarm: Sequence[Network], filtered_out: Sequence[Network], snapshot: Snapshot, node_ids: Collection[str]
 ) -> list[KeptNetwork]:
-    """Networks that stay for the same reason, in one row each."""
+    """Returns one row per group of networks that are kept for the same reason."""
     rows = []
     if swarm:
         busiest = max(swarm, key=lambda n: len(users_of(n, snapshot)[0]))
@@ -188,7 +191,7 @@ def _passes(network: Network, now: float, older: float, label: str) -> bool:
 
 
 def describe_freed(removed: Sequence[UnusedNetwork]) -> str:
-    """``4 local subnets on 4 nodes and 1 of the swarm``: what is free afterwards."""
+    """Describes what a prune frees: ``4 local subnets on 4 nodes and 1 swarm subnet``."""
     local = [g for g in removed if not g.network.is_swarm]
     swarm_scoped = [g for g in removed if g.network.is_swarm]
     parts = []

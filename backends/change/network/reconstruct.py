@@ -1,4 +1,4 @@
-"""The request that makes a network once more, from what is known of it. Pure."""
+"""Reconstructs the ``network create`` request for an existing network. Pure."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from backends.model import Network
 
 
 def recreate_request(network: Network) -> NetworkCreate:
-    """Name, driver, addresses, options and labels as they are; its ID and its VXLAN ID will be others."""
+    """Keeps the name, driver, addresses, options and labels; the network ID and VXLAN ID will differ."""
     flag_values: dict[str, list[str]] = {
         "driver": [network.driver] if network.driver and not network.config_only else [],
         "config-from": [network.config_from] if network.config_from else [],

@@ -1,4 +1,4 @@
-"""The commands of ``docker network``: arguments and flags. A network cannot be changed after it is made."""
+"""Arguments and flags of the ``docker network`` commands. A network cannot be changed after creation."""
 
 from __future__ import annotations
 

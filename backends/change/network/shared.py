@@ -1,5 +1,7 @@
-"""A macvlan or ipvlan for the swarm: a configuration on each node, which gives out its own part of the addresses, and
-the network that is made from them. Pure."""
+"""Builds a swarm-scoped macvlan or ipvlan network from per-node config-only networks, each with its own IP range.
+
+Pure.
+"""
 
 from __future__ import annotations
 
@@ -21,25 +23,25 @@ from backends.state.wording import listing, plural
 
 @dataclass(frozen=True, slots=True)
 class NodeAllocation:
-    """Part of one node."""
+    """One node's part of the network."""
 
     node: str
     parent: str
-    """Interface whose network its containers join: ``eth0``, ``eth0.130`` in VLAN 130."""
+    """The parent interface: ``eth0``, or ``eth0.130`` for VLAN 130."""
     range: Subnet
-    """Addresses that it gives out."""
+    """The addresses that the node allocates."""
     skip_reason: str = ""
-    """Why nothing is made there, in a few words."""
+    """Why the node is skipped, in a few words."""
 
 
 def upper_half(subnet: Subnet) -> Subnet:
-    """The addresses for containers where none are chosen: machines mostly have the lower ones."""
+    """Returns the default range for containers; hosts usually have the lower addresses."""
     halves: tuple[Subnet, ...] = tuple(subnet.subnets())
     return halves[-1]
 
 
 def split_pool(pool: Subnet, count: int) -> tuple[Subnet, ...]:
-    """Equal parts of a pool, one for each node; none where it has too few addresses."""
+    """Splits a pool into equal parts, one per node; empty if it has too few addresses."""
     longer = max(0, count - 1).bit_length()
     if pool.prefixlen + longer > pool.max_prefixlen:
         return ()
@@ -47,7 +49,7 @@ def split_pool(pool: Subnet, count: int) -> tuple[Subnet, ...]:
 
 
 def parent_interface(machine: NodeRoutes, address: str, subnet: Subnet | None) -> str:
-    """The interface of a node that is in a subnet, else the one by which other nodes reach it."""
+    """Returns the node's interface in the subnet, or else the one that other nodes reach it on."""
     fallback = ""
     for interface in machine.interfaces:
         for text in interface.addresses:
@@ -66,7 +68,10 @@ def shared_network(
     allocations: Sequence[NodeAllocation],
     machines: Sequence[NodeRoutes],
 ) -> Together:
-    """All that makes it. ``request`` has its name, and what else is the same on each node."""
+    """Returns all the requests that create the network.
+
+    ``request`` holds the name and the options common to all nodes.
+    """
     hosts = {
         text.partition("/")[0]: machine.node
         for machine in machines

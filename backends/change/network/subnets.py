@@ -1,4 +1,4 @@
-"""Subnets that are taken, by networks and by routes, and the next that are free."""
+"""Finds the subnets used by networks and routes, and the next free ones."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from backends.model import Network, Snapshot
 from backends.state.wording import plural
 
 Subnet = IPv4Network | IPv6Network
-#: The engine's own pools for bridges where none are configured (moby ``ipamutils``).
+#: The engine's default address pools for bridges (moby ``ipamutils``).
 LOCAL_POOLS: tuple[tuple[str, int], ...] = (
     *((f"172.{i}.0.0/16", 16) for i in (17, 18, 19)),
     *((f"172.{i}.0.0/14", 16) for i in (20, 24, 28)),
     ("192.168.0.0/16", 20),
 )
-#: The pool of overlays where ``swarm init`` was not told another.
+#: The default address pool for overlays, unless ``swarm init`` was given another.
 SWARM_POOL = ("10.0.0.0/8", 24)
 
 
@@ -26,16 +26,16 @@ class SubnetRoute:
 
     subnet: str
     node: str
-    """Host name."""
+    """Hostname."""
     interface: str = ""
     node_id: str = ""
     direct: bool = True
-    """True where the interface itself is in the subnet; else a router is between."""
+    """True if the interface itself is in the subnet, false if the route goes through a gateway."""
 
 
 @dataclass(frozen=True, slots=True)
 class UsedSubnet:
-    """A subnet in use, and by what."""
+    """A subnet in use, and its user."""
 
     subnet: Subnet
     used_by: str
@@ -46,12 +46,12 @@ class UsedSubnet:
 
     @property
     def interface(self) -> str:
-        """Of a route."""
+        """The route's interface; empty for a network."""
         return self.routes[0].interface if self.routes else ""
 
 
 def read(text: str) -> Subnet | None:
-    """A subnet in CIDR form, host bits ignored; ``None`` where it is none."""
+    """Parses a subnet in CIDR form, ignoring host bits; ``None`` if it is invalid."""
     if "/" not in text:
         return None
     try:
@@ -61,7 +61,7 @@ def read(text: str) -> Subnet | None:
 
 
 def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tuple[UsedSubnet, ...]:
-    """All that is in use, as far as it is known: networks of the swarm and of the nodes asked, and routes."""
+    """Returns the subnets known to be in use: by swarm networks, networks of the queried nodes, and routes."""
     used: list[UsedSubnet] = []
     for network in snapshot.networks.values():
         if network.config_only:
@@ -74,7 +74,7 @@ def used_subnets(snapshot: Snapshot, routes: Iterable[SubnetRoute] = ()) -> tupl
 
 
 def _routed(routes: Iterable[SubnetRoute], snapshot: Snapshot) -> list[UsedSubnet]:
-    """Routes by subnet and interface, those left out that the engine made for its own networks."""
+    """Groups routes by subnet and interface, omitting those that the engine created for its own networks."""
     own = {(n.node_id, text) for n in snapshot.networks.values() if not n.is_swarm for text in n.subnets}
     groups: dict[tuple[str, str], list[SubnetRoute]] = {}
     for route in routes:
@@ -98,12 +98,11 @@ def _where(network: Network, snapshot: Snapshot) -> str:
 
 
 def overlapping(subnet: Subnet, others: Iterable[UsedSubnet]) -> tuple[UsedSubnet, ...]:
-    """Subnets in use that overlap a subnet."""
     return tuple(t for t in others if t.subnet.version == subnet.version and t.subnet.overlaps(subnet))
 
 
 def pools(snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """(pool, prefix length of the networks cut from it)."""
+    """Returns (pool, prefix length of the subnets allocated from it) pairs."""
     if overlay:
         swarm = snapshot.swarm
         bases = swarm.default_pools if swarm is not None and swarm.default_pools else (SWARM_POOL[0],)
@@ -113,7 +112,7 @@ def pools(snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
 
 
 def free_subnets(used: Sequence[UsedSubnet], ranges: Iterable[tuple[str, int]], count: int = 3) -> tuple[str, ...]:
-    """The next free subnets of some pools, at most ``count``."""
+    """Returns up to ``count`` free subnets from the given pools."""
     subnets: list[str] = []
     for base, length in ranges:
         pool = read(base)
@@ -127,8 +126,7 @@ def free_subnets(used: Sequence[UsedSubnet], ranges: Iterable[tuple[str, int]], 
 
 
 def _gaps(pool: Subnet, length: int, used: Sequence[Subnet]) -> Iterator[Subnet]:
-    """Free parts of a pool in order. Skips over what is taken instead of walking through it: a pool may hold
-    millions."""
+    """Yields a pool's free subnets in order. Jumps over used ranges, since a pool may hold millions of subnets."""
     size = 1 << (pool.max_prefixlen - length)
     at, end = int(pool.network_address), int(pool.broadcast_address)
     spans = sorted((int(u.network_address), int(u.broadcast_address)) for u in used if u.version == pool.version)

@@ -1,4 +1,4 @@
-"""Users of a network: services, tasks, containers; and what removing it would cost each. Pure."""
+"""The services, tasks and containers that use a network, and the impact of disconnecting each. Pure."""
 
 from __future__ import annotations
 
@@ -13,53 +13,53 @@ from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snap
 from backends.state.relations import relations
 from backends.state.wording import listing, plural
 
-#: Networks that every engine has and nobody makes or removes.
+#: Networks that every engine has and that cannot be created or removed.
 PREDEFINED = frozenset({"host", "none", "bridge", "default", "null"})
-#: By which containers on overlays reach what is outside; each engine of a swarm makes its own.
+#: The bridge that gives containers on overlays external access; each swarm node creates its own.
 GATEWAY = "docker_gwbridge"
 
 
 class UsageKind(StrEnum):
-    """In which way something holds a network."""
+    """How something uses a network."""
 
     SERVICE = "service"
     TASK = "task"
     CONTAINER = "container"
     STOPPED = "stopped"
-    """A container that does not run: it needs the network to start again."""
+    """A stopped container, which needs the network to start again."""
     STALE = "stale"
-    """An endpoint whose container is gone."""
+    """An endpoint whose container no longer exists."""
     BALANCER = "balancer"
     NETWORK = "network"
-    """A network that was made from this configuration."""
+    """A network created from this config-only network."""
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkUser:
-    """A user of a network."""
+    """Something that uses a network."""
 
     kind: UsageKind
     name: str
     key: Key | None = None
-    """``None`` where it is no object of its own."""
+    """``None`` if it is not a Docker object."""
     node_id: str = ""
     node: str = ""
-    """Host name; of several balancers how many nodes."""
+    """Hostname, or the node count for load balancers."""
     address: str = ""
-    """Without prefix length; ``10.0.9.2 vip`` of a service."""
+    """Without prefix length; ``10.0.9.2 vip`` for a service."""
     cost: str = ""
-    """Price of detaching it; empty where it need not be detached."""
+    """The impact of disconnecting it; empty if it need not be disconnected."""
     line: str = ""
-    """The docker command that lets go; empty where there is none."""
+    """The docker command that disconnects it; empty if there is none."""
 
 
 def network_users(network: Network, snapshot: Snapshot) -> tuple[NetworkUser, ...]:
-    """Services by name, each with its tasks behind it, then containers, what is left over, load balancers."""
+    """Returns services by name, each followed by its tasks, then containers, leftovers and load balancers."""
     return (*_services(network, snapshot), *_containers(network, snapshot), *_rest(network, snapshot))
 
 
 def summarize_users(users: Sequence[NetworkUser]) -> str:
-    """``2 services and 1 container``; empty where nobody holds it."""
+    """Returns ``2 services and 1 container``; empty if the network is unused."""
     counts = [
         plural(sum(h.kind is UsageKind.SERVICE for h in users), "service"),
         plural(sum(h.kind in (UsageKind.CONTAINER, UsageKind.STOPPED) for h in users), "container"),
@@ -71,7 +71,9 @@ def summarize_users(users: Sequence[NetworkUser]) -> str:
 
 
 def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
-    """The same as the engine of a node sees it: names mean its own containers and networks first."""
+    """Returns the snapshot from the viewpoint of a node's engine, so that names resolve to that node's objects
+    first.
+    """
     if node_id in ("", snapshot.node_id) or snapshot.engine is None:
         return snapshot
     node = snapshot.nodes.get(node_id)
@@ -85,7 +87,7 @@ def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
 
 
 def name_of(network: Network, snapshot: Snapshot) -> str:
-    """Its name where that is the only one of the swarm and of its node, else its ID."""
+    """Returns the network's name if that is unambiguous in the swarm and on its node, otherwise its ID."""
     alike = [n for n in snapshot.networks.values() if n.name == network.name and n.id != network.id]
     near = [n for n in alike if network.is_swarm or n.is_swarm or n.node_id == network.node_id]
     return network.id if near else network.name
@@ -128,7 +130,7 @@ def _task(task: Task, network: Network, snapshot: Snapshot) -> NetworkUser:
 def _containers(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
     for container in relations(snapshot).containers_in(network):
         if container.task_id:
-            continue  # of a service: told with it; a past task's is history and never starts again
+            continue  # listed with its service; a past task's container never starts again
         attached = relations(snapshot).attachment(container, network)
         running = container.state in RUNNING
         yield NetworkUser(
@@ -150,7 +152,8 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
     for endpoint in network.endpoints:
         if endpoint.container_id in listed_ids and endpoint.container_id:
             continue
-        # The routing mesh has no container either: detaching its sandbox would take a node's published ports away.
+        # The routing mesh has no container either, and disconnecting its sandbox would break the node's published
+        # ports.
         if endpoint.container_id.endswith("-sbox") or (not endpoint.container_id and endpoint.name.startswith("lb-")):
             balancers.append(endpoint)
             continue
@@ -177,13 +180,13 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
 
 
 def _is_stale(container_id: str, node_id: str, snapshot: Snapshot) -> bool:
-    """Tells whether an endpoint's container is gone, where its node was asked for containers."""
+    """Checks whether an endpoint's container no longer exists, provided its node's containers were listed."""
     listed = (Kind.CONTAINER, node_id) in snapshot.listed_on
     return listed and container_id not in snapshot.containers and not container_id.startswith("lb-")
 
 
 def lost_connections(network: Network, snapshot: Snapshot) -> tuple[str, ...]:
-    """Connections that would be lost without the network, a sentence each."""
+    """Describes the connections that would be lost without the network, one message each."""
     index = relations(snapshot)
     lines = []
     for service in index.services_on(network):
@@ -204,6 +207,6 @@ def _bare(address: str) -> str:
 
 
 def users_of(network: Network, snapshot: Snapshot) -> tuple[tuple[Service, ...], tuple[Container, ...]]:
-    """Services, and containers that are no task's, stopped ones included."""
+    """Returns the services and standalone containers (including stopped ones) on the network."""
     users = relations(snapshot).users(network.key)
     return users.services, tuple(c for c in users.containers if not c.task_id)

@@ -27,7 +27,7 @@ def _node_of_container(request: NetworkConnect | NetworkDisconnect, snapshot: Sn
 
 
 def _node_of_networks(request: NetworkRemove, snapshot: Snapshot) -> str | None:
-    """The one node that has them all; none for networks of the swarm."""
+    """Returns the node that has all the networks; empty for swarm networks."""
     networks = [find_network(snapshot, name) for name in request.names]
     nodes = {network.node_id if network is not None and not network.is_swarm else "" for network in networks}
     return nodes.pop() if len(nodes) == 1 else ""

@@ -1,4 +1,4 @@
-"""``docker node``: what the engine would refuse, or do at a price."""
+"""Checks for ``docker node``: what the engine would reject, and what is risky."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.state.wording import listing
 
 
 def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Labels that are not there."""
+    """Rejects the removal of labels that do not exist."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         for key in request.options.values("label-rm"):
@@ -25,7 +25,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> It
 
 
 def promote(request: NodePromote, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Managers, and nodes that are down."""
+    """Reports nodes that are already managers, or are down."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         if is_manager(node):
@@ -35,7 +35,7 @@ def promote(request: NodePromote, snapshot: Snapshot, context: CheckContext) -> 
 
 
 def demote(request: NodeDemote, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Nodes that are workers."""
+    """Reports nodes that are already workers."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         if not is_manager(node):
@@ -43,7 +43,7 @@ def demote(request: NodeDemote, snapshot: Snapshot, context: CheckContext) -> It
 
 
 def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Managers, and nodes that are up."""
+    """Rejects the removal of managers and of nodes that are up."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         if is_manager(node):

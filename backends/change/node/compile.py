@@ -1,4 +1,4 @@
-"""``docker node``: from a request to what the CLI sends."""
+"""Compiles ``docker node`` requests into the API calls that the CLI makes."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironmen
 
 
 def set_role(role: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Makes the function of ``node promote`` or ``node demote``."""
+    """Returns the compile function of ``node promote`` or ``node demote``."""
 
     def edit(spec: Spec, name: str) -> bool:
         changed = spec.get("Role") != role
@@ -45,7 +45,7 @@ def set_role(role: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], A
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Reads, edits and writes each node's whole spec; one that need not change is only said so."""
+    """Reads, edits and writes each node's whole spec. A node that needs no change only gets a warning."""
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")
         spec = copy.deepcopy(node.get("Spec") or {})

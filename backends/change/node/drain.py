@@ -15,7 +15,7 @@ from backends.state.relations import Relations, relations
 from backends.state.wording import duration, listing, plural
 
 _GIB = 1 << 30
-#: Longest start of a task, in seconds, that counts as a measure: longer ones waited for something else.
+#: Longest task start time, in seconds, that is used as an estimate; slower tasks were waiting for something else.
 _MAX_START_TIME = 600.0
 
 
@@ -26,39 +26,38 @@ class DisplacedTasks:
     service: Service
     tasks: tuple[Task, ...]
     destinations: tuple[str, ...]
-    """Names of the nodes that could take them, the emptiest first; empty where none can."""
+    """Names of the nodes that could run them, least loaded first."""
     stop_only: bool = False
-    """True where they only stop: the service is global, or restarts no task."""
+    """True if they stop without replacement: the service is global or never restarts tasks."""
     pending_reason: str = ""
-    """Why they would wait: what keeps every other node from taking them."""
+    """Why no other node can run them."""
     outage: str = ""
-    """Effect on users of the service, as a sentence part; empty is none."""
+    """Impact on the service's users, as a sentence fragment; empty if there is none."""
     other_tasks: int = 0
     """Number of its tasks on other nodes."""
     start_time: float | None = None
-    """Seconds that its last start took, from the task's creation until it ran; ``None`` is not known."""
+    """Seconds from creation to running at the last task start; ``None`` if unknown."""
     volumes: tuple[str, ...] = ()
-    """Local volumes whose data stay behind."""
+    """Local volumes whose data stays behind."""
     binds: tuple[str, ...] = ()
-    """Folders of the node that they use."""
+    """Host directories that they bind-mount."""
     ports: tuple[str, ...] = ()
-    """Host-mode ports that then answer elsewhere."""
+    """Host-mode ports that move to another node."""
     unknown: str = ""
-    """Cluster volumes that they need, where only the swarm knows on which nodes these can be had."""
+    """Cluster volumes they need, whose availability per node only the swarm knows."""
 
     @property
     def leaves_data(self) -> bool:
-        """True where data stay behind."""
         return bool(self.volumes or self.binds)
 
     @property
     def stranded(self) -> bool:
-        """True where no other node can take them."""
+        """True if no other node can run them."""
         return not self.stop_only and not self.destinations
 
     @property
     def downtime(self) -> str:
-        """Downtime of the service: ``none``, ``~ 8 s``, ``until a node fits``; ``-`` where nothing moves."""
+        """``none``, ``~ 8 s`` or ``until a node fits``; ``-`` if nothing moves."""
         if self.stop_only:
             return "-"
         if self.other_tasks:
@@ -75,15 +74,14 @@ class Drain:
     nodes: tuple[Node, ...]
     moved: tuple[DisplacedTasks, ...]
     standalone: tuple[str, ...]
-    """Containers that are not swarm's: they keep running."""
+    """Standalone containers, which keep running."""
     tasks_listed: bool = True
-    """False where the tasks were never listed."""
     memory: int = 0
-    """Bytes that the tasks that move have reserved."""
+    """Bytes of memory reserved by the tasks that move."""
     free: int = 0
-    """Bytes that nobody has reserved on the nodes that could take some of them."""
+    """Bytes of unreserved memory on the nodes that could run some of them."""
     full_networks: tuple[str, ...] = ()
-    """Networks that have no free address for the tasks that move."""
+    """Networks without enough free addresses for the tasks that move."""
 
     @property
     def message(self) -> str:
@@ -124,7 +122,7 @@ class Drain:
             yield "Tasks are not listed yet: what moves is unknown."
 
     def facts(self) -> Iterator[tuple[str, str]]:
-        """(word, text): room for memory and addresses, and what is not swarm's."""
+        """Yields (label, text) for memory and address capacity, and for standalone containers."""
         if any(not moved.stop_only for moved in self.moved):
             if self.memory:
                 yield "memory", f"{_gib(self.memory)} move; {_gib(self.free)} free on nodes that can take them"
@@ -137,7 +135,6 @@ class Drain:
 
     @property
     def leaves_data(self) -> bool:
-        """True where data stay behind."""
         return any(moved.leaves_data and not moved.stop_only for moved in self.moved)
 
 
@@ -146,7 +143,7 @@ def _gib(size: int) -> str:
 
 
 def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
-    """Works out what draining nodes does, from the tasks that are listed."""
+    """Predicts the effects of draining nodes, from the listed tasks."""
     index = relations(snapshot)
     ids = {node.id for node in nodes}
     services = {task.service_id for id in ids for task in index.tasks_on(id)} & snapshot.services.keys()
@@ -172,7 +169,7 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
 
 
 def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:
-    """Overlays without room: a task gets its new address before the old one is given back."""
+    """Returns the overlays that run out of addresses. A new task gets its address before the old one is released."""
     needed: dict[str, int] = {}
     for moved in moving:
         for network in index.networks_of(moved.service):
@@ -198,12 +195,12 @@ def _load(snapshot: Snapshot) -> dict[str, int]:
 
 
 def _free(node: Node, snapshot: Snapshot) -> int:
-    """Bytes of its memory that no task has reserved."""
+    """Returns the node's unreserved memory in bytes."""
     return max(0, node.memory - reserved(node, relations(snapshot), attrgetter("reserve_memory")))
 
 
 def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
-    """The snapshot with the nodes drained and their tasks gone, to see where these fit."""
+    """Returns the snapshot with the nodes drained and their tasks removed, to test where those tasks fit."""
     nodes = {
         id: msgspec.structs.replace(node, availability="drain") if id in ids else node
         for id, node in snapshot.nodes.items()

@@ -1,4 +1,4 @@
-"""Plans of ``docker node``, with the quorum guard and what a drain does."""
+"""Plans for ``docker node``, including the quorum guard and the effects of a drain."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
 
 
 def _merge(first: PlanSummary, second: PlanSummary) -> PlanSummary:
-    """Joins the stories of several flags."""
+    """Merges the summaries of several flags."""
     if not first.main:
         return second
     return replace(
@@ -128,7 +128,6 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
 
 
 def _demotion_warnings(nodes: Sequence[Node], change: QuorumChange, snapshot: Snapshot) -> list[str]:
-    """Warnings about managers that are demoted."""
     warnings = []
     if any(node.id == snapshot.node_id for node in nodes):
         warnings.append("This session is connected to it: the swarm can no longer be seen or changed from here.")
@@ -136,14 +135,14 @@ def _demotion_warnings(nodes: Sequence[Node], change: QuorumChange, snapshot: Sn
 
 
 def leader_warning(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
-    """Tells that another leader is elected, where there is a majority to elect one."""
+    """Warns that a new leader is elected, provided that a majority remains to elect one."""
     elected = change.after.has_quorum and any(node.is_leader for node in nodes)
     return ["It is the leader: another manager is elected."] if elected else []
 
 
 def _role_summary(title: str, message: str, change: QuorumChange, cautions: Sequence[str]) -> PlanSummary:
     refusal = quorum_refusal(change)
-    # The safe ways of what is refused are told by the refusal.
+    # A refusal already lists the safer alternatives.
     advice = [] if refusal is not None else [f"{way[:1].upper()}{way[1:]}." for way in change.alternatives]
     return PlanSummary(title, (message, change.message), refusal=refusal, quorum=change, cautions=(*cautions, *advice))
 
@@ -159,13 +158,13 @@ def _nodes(names: Sequence[str], snapshot: Snapshot) -> list[Node]:
 
 
 def _display_names(names: Sequence[str], snapshot: Snapshot) -> str:
-    """Host names for IDs and ``self``."""
+    """Lists the nodes by host name, resolving IDs and ``self``."""
     found = [find_node(snapshot, name) for name in names]
     return listing([node.name if node is not None else name for node, name in zip(found, names, strict=True)])
 
 
 def undo_update(request: NodeUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Puts back role, availability and labels."""
+    """Restores role, availability and labels."""
     if not compiled.changed:
         return Undo()
     before, after = as_object(compiled.changed[0].before), as_object(compiled.changed[0].after)
@@ -182,13 +181,13 @@ def undo_update(request: NodeUpdate, compiled: Compiled, snapshot: Snapshot) -> 
 
 
 def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Undo:
-    """Gives the nodes whose role changes the other one again."""
+    """Restores the previous role of the nodes that changed."""
     names = tuple(target.name for target in compiled.changed)
     return Undo(inverse(names=names)) if names else Undo()
 
 
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:
-    """Nodes that are drained or paused take no tasks."""
+    """Returns the snapshot after the update: drained and paused nodes accept no tasks."""
     value, node = request.options.text("availability").lower(), find_node(snapshot, request.name)
     if node is None or value not in ("drain", "pause"):
         return snapshot

@@ -1,7 +1,7 @@
-"""Quorum: effect of a change of managers.
+"""How a change of managers affects the quorum.
 
-Raft: of N managers more than half must be reachable; N - (N // 2 + 1) may be lost. A demoted or removed manager
-leaves the count; one that is only gone (down, or left by force) stays in it.
+Raft needs more than half of N managers to be reachable, so N - (N // 2 + 1) may fail. A demoted or removed manager no
+longer counts towards N; one that is down or left by force still does.
 """
 
 from __future__ import annotations
@@ -28,12 +28,11 @@ class Votes:
 
     @property
     def spare(self) -> int:
-        """Number of managers that may still fail; negative is no quorum."""
+        """Number of further manager failures that are tolerated; negative without quorum."""
         return self.reachable - self.needed
 
     @property
     def has_quorum(self) -> bool:
-        """True with a quorum."""
         return self.managers > 0 and self.spare >= 0
 
     def __str__(self) -> str:
@@ -47,36 +46,35 @@ class Votes:
 
 @dataclass(frozen=True, slots=True)
 class QuorumChange:
-    """Before and after."""
+    """The managers before and after a change."""
 
     before: Votes
     after: Votes
     lost: bool
-    """True where the quorum would be lost."""
+    """True if the quorum would be lost."""
     message: str
     """The effect, for the plan."""
     alternatives: tuple[str, ...] = ()
-    """Safer ways, where the quorum is lost or gets weaker."""
+    """Safer alternatives, if the quorum is lost or weakened."""
 
 
 def votes(snapshot: Snapshot) -> Votes:
-    """The managers as they are known."""
+    """Counts the managers in a snapshot."""
     managers = [node for node in snapshot.nodes.values() if is_manager(node)]
     return Votes(len(managers), sum(1 for node in managers if is_reachable(node)))
 
 
 def is_manager(node: Node) -> bool:
-    """Tells whether a node counts as a manager."""
     return node.manager is not None or node.role == "manager"
 
 
 def is_reachable(node: Node) -> bool:
-    """Tells whether the other managers reach a node."""
+    """Returns whether the other managers can reach a node."""
     return node.manager is not None and node.manager.reachability == "reachable"
 
 
 def demoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Managers that become workers: they leave the count."""
+    """Returns the effect of demoting managers, which then no longer count towards the quorum."""
     going = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
     after = Votes(before.managers - len(going), before.reachable - sum(map(is_reachable, going)))
@@ -84,7 +82,7 @@ def demoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
 
 
 def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Managers that leave by force or are switched off: they stay in the count and are not reachable."""
+    """Returns the effect of managers leaving by force or shutting down: they still count, but are unreachable."""
     going = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
     if len(going) >= before.managers:
@@ -99,7 +97,7 @@ def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
 
 
 def promoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Workers that become managers."""
+    """Returns the effect of promoting workers."""
     coming = [node for node in nodes if not is_manager(node)]
     before = votes(snapshot)
     up = sum(1 for node in coming if node.state == "ready")
@@ -112,7 +110,7 @@ def _names(nodes: list[Node]) -> str:
 
 
 def _precautions(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
-    """Steps that would make it safe."""
+    """Returns the steps that would make the change safe."""
     leaving = {node.id for node in going}
     others = [n for n in snapshot.nodes.values() if n.id not in leaving]
     workers = sorted(n.name for n in others if not is_manager(n) and n.state == "ready")

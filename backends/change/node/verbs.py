@@ -23,7 +23,7 @@ def _updated(request: NodeUpdate, compiled: Compiled) -> str:
 
 
 def _with_role(role: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
-    """Offers nodes of a role."""
+    """Returns a completion filter for nodes with that role."""
     return lambda name, _, snapshot: any(
         node.role == role for node in snapshot.nodes.values() if name in (node.hostname, node.id)
     )

@@ -1,4 +1,4 @@
-"""Progress of a node's change: empty after a drain, reachable as a new manager, a worker."""
+"""Tracks a node change until the node is drained, is a reachable manager, or is a worker."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from backends.state.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class NodeWatch:
-    """The state that a node is to reach."""
+    """The target state of a node."""
 
     node_id: str
     name: str
     version: int
-    """The node's version index before it was sent."""
+    """The node's version index before the change was sent."""
     drained: bool = False
-    """True where it is to become empty."""
+    """True to wait until the node has no tasks."""
     role: str = ""
-    """``manager`` or ``worker`` where that changes."""
+    """``manager`` or ``worker``, if the role changes."""
 
 
 def evaluate_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
-    """Judges a node's change by a snapshot."""
+    """Evaluates the progress of a node change against a snapshot."""
     if watch.role == "worker" and watch.node_id == snapshot.node_id and snapshot.manager_problem:
         return Convergence(ConvergenceState.CONVERGED, f"{watch.name} is a worker: the swarm cannot be seen from it.")
     node = snapshot.nodes.get(watch.node_id)

@@ -1,4 +1,4 @@
-"""Whether the successors of replaced tasks find a node: reservations, host ports, replicas per node. Pure."""
+"""Predicts whether replacement tasks can be scheduled: reservations, host ports, replicas per node. Pure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 
 _REPLACED = (Action.REPLACE, Action.MOVE, Action.EVICT)
-#: For each resource, what a task reserves and what a node has.
+#: For each resource, getters for a task's reservation and a node's capacity.
 _RESOURCES = (
     (attrgetter("reserve_cpu"), attrgetter("nano_cpus")),
     (attrgetter("reserve_memory"), attrgetter("memory")),
@@ -21,7 +21,7 @@ _RESOURCES = (
 
 
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
-    """A prediction has all tasks that reserve anything, so they count as listed."""
+    """Removes tasks from a snapshot. A prediction has loaded all tasks with reservations, so tasks count as listed."""
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
 
@@ -34,12 +34,12 @@ def needs_room(service: Service) -> bool:
 
 
 def is_too_small(node: Node, resources: Resources) -> bool:
-    """Whether a reservation exceeds even the empty node."""
+    """Whether a reservation exceeds the node's total capacity."""
     return any(amount(resources) > size(node) for amount, size in _RESOURCES)
 
 
 def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Service, int, set[str]]]:
-    """The services with pending tasks that fit once other tasks have ended: how many wait, and for which nodes."""
+    """Yields (service, pending count, node IDs) for pending tasks that fit once the ``ended`` tasks have stopped."""
     waiting: dict[str, list[str]] = {}
     for task in snapshot.tasks.values():
         if task.state == "pending" and task.desired_state not in ("shutdown", "remove") and task.id not in ended:
@@ -56,7 +56,7 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Corrects the effects on one service, given with its new spec, for successors that stay pending."""
+    """Adjusts the effects on one service for replacement tasks that stay pending. ``service`` has the new spec."""
     start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
     placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_resources or start_first}
@@ -108,7 +108,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """For tasks that end in any case: which successors find no node is the scheduler's choice."""
+    """Marks tasks that stop in any case as possibly evicted: the scheduler decides which replacements stay pending."""
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
             yield replace(effect, action=Action.EVICT, certain=False, note=reason)
@@ -130,8 +130,10 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """The successors that may stay pending because other new tasks of the same plan come first.
-    ``services``, by name, and the snapshot's nodes are as the plan leaves them."""
+    """Yields the replacement tasks that may stay pending because other new tasks of the plan are scheduled first.
+
+    ``services`` (by name) and the snapshot's nodes reflect the state after the plan.
+    """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
         starts = effect.action in (Action.START, Action.REPLACE, Action.MOVE) and effect.certain

@@ -34,7 +34,7 @@ async def created(name: str, body: Spec, inspector: Inspector) -> list[Predicted
 def action_effects(
     act: str, params: Mapping[str, str], body: Spec, details: Spec, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """``POST /containers/ID/ACT``, or ``DELETE`` as the act ``remove``, on a container as it was inspected."""
+    """Yields the effects of ``POST /containers/ID/ACT`` on an inspected container. ``DELETE`` is the act ``remove``."""
     name, id = str(details.get("Name", "")).removeprefix("/"), str(details.get("Id", ""))
     host, running = as_object(details.get("HostConfig")), bool(nested(details, "State", "Running"))
     task_id = str(nested(details, "Config", "Labels", TASK_LABEL) or "")
@@ -53,7 +53,7 @@ def action_effects(
     elif act == "remove":
         if running:
             yield effect(Action.STOP)
-        # The swarm no longer finds the container, so its volumes stay unless this request takes them.
+        # The swarm can no longer find the container, so its volumes stay unless this request removes them.
         yield from (
             replace(e, container="") if e.container == id else e for e in tasks.container_ended(task_id, snapshot)
         )

@@ -14,7 +14,7 @@ class Danger(IntEnum):
     """Risk level of a change, which decides how it is confirmed."""
 
     NONE = 0
-    """Only adds, or changes what no task notices."""
+    """Only adds, or changes something that does not affect tasks."""
     STOPS = 1
     """Stops or restarts something."""
     LOSES = 2
@@ -35,19 +35,23 @@ class Action(StrEnum):
     MOVE = "move"
     """A new task takes the slot on another node."""
     EVICT = "evict"
-    """The task has to leave its node, and its successor stays pending; ``note`` gives the reason where the task
-    itself could have stayed."""
+    """The task has to leave its node, and its replacement stays pending.
+
+    If the task could have stayed, ``note`` gives the reason.
+    """
     RENEW = "renew"
     """A pending task is rejected, and another pending one takes its place."""
     OVERCOMMIT = "overcommit"
-    """The reservations on a node exceed it, so tasks of ``owner`` may be rejected; ``note`` names the services whose
-    reservations the scheduler does not count."""
+    """Reservations exceed the node's capacity, so tasks of ``owner`` may be rejected.
+
+    ``note`` names the services whose reservations the scheduler does not count.
+    """
     ABANDON = "abandon"
     """A local volume or bind mount stays on the node that its task leaves."""
     UNMOUNT = "unmount"
-    """A service goes on without a named volume that it wrote to."""
+    """A service no longer mounts a named volume that it wrote to."""
     STALL = "stall"
-    """An update that starts new tasks first finds no node for them, and waits."""
+    """A start-first update finds no node for its new tasks, and waits."""
     KEEP = "keep"
     """The engine will refuse a removal; ``note`` says who uses the object."""
     PAUSE = "pause"
@@ -64,7 +68,7 @@ class Action(StrEnum):
     DEMOTE = "demote"
     ROTATE = "rotate"
     WEAKEN = "weaken"
-    """The quorum is left without a manager to spare."""
+    """The quorum can no longer tolerate a manager failure."""
     REVERT = "revert"
     """A change that was rolled back is applied again."""
     UNKNOWN = "unknown"
@@ -94,7 +98,7 @@ class PredictedEffect:
     delayed: bool = False
     """True where the container and its anonymous volumes stay until the task leaves the task history."""
     recoverable: bool = False
-    """True for a removed object that can be had again, or that only takes up room."""
+    """True for a removed object that can be recreated, or that only uses disk space."""
     missing: bool = False
     """True for the forced removal of an object that does not exist."""
     resumed: bool = False
@@ -103,7 +107,7 @@ class PredictedEffect:
     container: str = ""
     """ID of the container that is discarded with its anonymous volumes."""
     rollout: RolloutConfig | None = None
-    """Of a task that an update or rollback replaces: the settings of the spec that it gets, where that has any."""
+    """For a task replaced by an update or rollback: the rollout settings of its new spec, if any."""
 
     @property
     def danger(self) -> Danger:

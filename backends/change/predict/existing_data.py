@@ -21,7 +21,7 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Adds the data that the starting tasks of a service may miss. What the nodes tell replaces what was assumed."""
+    """Adds the data that a service's new tasks may start without. Results from the nodes replace assumptions."""
     if not service.mounts:
         return effects
     effects = [*effects, *data_of_pending(service, snapshot)]
@@ -43,7 +43,7 @@ async def _missed_data(
     """The data that new tasks of a service may start without. ``in_use`` are the volumes that it runs with now. Other
     nodes are queried only if a volume is in question."""
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
-    # Also where the mount asks for a share: an existing local volume of that name keeps its settings.
+    # Even if the mount requests a network share: an existing local volume of that name keeps its settings.
     sources = {mount.source for mount in service.mounts if mount.type == "volume" and mount.driver in ("", "local")}
     if len(snapshot.nodes) < 2 or not eligible or sources <= {"", *in_use}:
         return []

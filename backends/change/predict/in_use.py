@@ -22,7 +22,7 @@ async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspec
     services = relations(snapshot).users(Key(Kind(effect.kind), effect.id)).services
     users = [f"service {service.name}" for service in services if service.stack not in stacks]
     if effect.kind == Kind.NETWORK:
-        # The swarm keeps a task for each container on an attachable network, so no other node has to be asked.
+        # The swarm keeps a task for each container on an attachable network, so no other node has to be queried.
         for task in await inspector.objects(f"/tasks{query(filters=filters(runtime=['attachment']))}"):
             if any(nested(each, "Network", "ID") == effect.id for each in task.get("NetworksAttachments") or ()):
                 id = str(nested(task, "Spec", "NetworkAttachmentSpec", "ContainerID") or "")

@@ -15,13 +15,13 @@ from backends.model import Snapshot, Volume
 EngineOf = Callable[[str], Awaitable[Lookup]]
 """Connects to the engine of a node, by ID. Raises ``BackendError``."""
 OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
-"""Lists the tasks that a change may affect although it does not address their services. Raises ``BackendError``."""
+"""Lists the tasks of other services that a change may affect. Raises ``BackendError``."""
 #: Seconds that a plan waits for another node. After that its volumes are derived from the spec and the image.
 NODE_TIMEOUT = 5.0
 
 
 class Inspector:
-    """Reads from the engine that a plan is for, and from other nodes; each path once."""
+    """Reads from a plan's engine and from other nodes, caching each response."""
 
     def __init__(
         self,
@@ -76,7 +76,7 @@ class Inspector:
             raise Unreachable("The node did not respond in time.") from None
 
     async def objects(self, path: str, node_id: str = "") -> list[Spec]:
-        """The members of a listing. Raises ``BackendError``."""
+        """Returns the items of a list response. Raises ``BackendError``."""
         response = await self.read(path, node_id)
         return [as_object(member) for member in response] if isinstance(response, list) else []
 
@@ -99,7 +99,7 @@ class Inspector:
         return None
 
     async def try_objects(self, path: str, node_id: str) -> list[Spec] | None:
-        """The members of a listing of any node; ``None`` where that node cannot be read."""
+        """Like ``objects``, but returns ``None`` if the node cannot be read."""
         try:
             return await self.objects(path, node_id)
         except BackendError:

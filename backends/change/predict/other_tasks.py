@@ -1,9 +1,9 @@
-"""What a change does to tasks that it does not address. Pure.
+"""Side effects of a change on tasks that it does not target. Pure.
 
-Pending tasks start when reservations or host ports are freed. And whenever the swarm writes a node, its constraint
-enforcer (swarmkit, ``manager/orchestrator/constraintenforcer``) rejects tasks there that miss their constraints or
-exceed the node's resources. It adds up more reservations than the scheduler does: also those of pending global tasks,
-and before Docker 29.6 those of completed jobs. It goes by task ID, so running tasks can be the ones that are rejected.
+Pending tasks start when reservations or host ports are freed. Also, whenever the swarm writes a node, its constraint
+enforcer (swarmkit, ``manager/orchestrator/constraintenforcer``) rejects tasks there that violate their constraints or
+exceed the node's resources. It counts more reservations than the scheduler does: also those of pending global tasks,
+and before Docker 29.6 those of completed jobs. It iterates by task ID, so it may reject running tasks.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from backends.versions import is_older
 _ENDING = (Action.STOP, Action.REPLACE, Action.MOVE, Action.EVICT)
 _STARTING = (Action.START, Action.REPLACE, Action.MOVE, Action.EVICT)
 _IGNORES_COMPLETED_SINCE = (29, 6)
-#: Tasks of one service that are counted on one node; it bounds the work for a huge scale-up.
+#: Maximum number of tasks per service counted on one node; bounds the work for a huge scale-up.
 _MAX_NEW_CLAIMS = 1000
 
 
@@ -48,7 +48,7 @@ class _Claim:
 
     @property
     def is_scheduled(self) -> bool:
-        """Whether the scheduler has kept room for it, or will."""
+        """Whether the scheduler has reserved capacity for it, or will."""
         return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
 
@@ -76,8 +76,10 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """The further effects of a plan that may write the nodes with the IDs ``written``. ``services``, by name, and the
-    snapshot's nodes are as the plan leaves them."""
+    """Returns the side effects of a plan that may write the nodes whose IDs are in ``written``.
+
+    ``services`` (by name) and the snapshot's nodes reflect the state after the plan.
+    """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
         side_effects: list[PredictedEffect] = []
@@ -109,8 +111,10 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Weakens the effect on a replaced task whose successor could go to an overcommitted node: rejections there free
-    room, and take it."""
+    """Makes the effect on a replaced task uncertain if its replacement could go to an overcommitted node.
+
+    Rejections on such a node both free and consume capacity.
+    """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
         nodes = (node for node in crowded if matches(service, node) and not is_too_small(node, service.resources))
@@ -209,7 +213,7 @@ def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterato
 
 
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """The rest of the updates that wait for a pending task which may start."""
+    """Returns the remaining effects of updates that are blocked on a pending task which may now start."""
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
     seen = {effect.id for effect in effects}
     services = (service for service in snapshot.services.values() if service.name in starting)
@@ -217,7 +221,7 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
 
 
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """The further effects on global jobs of which a task may end. A job that the plan writes starts over instead."""
+    """Returns the side effects on global jobs that may lose a task. A job that the plan writes restarts instead."""
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}
     seen = {(effect.owner, effect.node) for effect in of_tasks}

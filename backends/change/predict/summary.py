@@ -1,4 +1,4 @@
-"""A prediction in words."""
+"""Describes a prediction as text."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def task_summary(counts: Counter[Action]) -> str:
 
 
 def lost_volumes(effects: Iterable[PredictedEffect]) -> list[PredictedEffect]:
-    """The anonymous volumes that go with their containers."""
+    """Returns the anonymous volumes that are removed with their containers."""
     return [effect for effect in effects if (effect.action, effect.kind) == (Action.REMOVE, "volume") and effect.owner]
 
 
@@ -53,15 +53,17 @@ def mounted_at(volume: PredictedEffect) -> str:
 
 
 def when_deleted(volume: PredictedEffect) -> str:
-    """``deleted``, or less than that."""
+    """Describes when, or whether, a volume is deleted."""
     if volume.delayed:
         return "left unused, deleted later"
     return "deleted" if volume.certain else "may be deleted"
 
 
 def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Iterator[str]:
-    """What the verb's own text does not say: data that is lost or left behind, and what is unknown. ``moves`` is false
-    where the plan has a table of moving tasks."""
+    """Yields the warnings that the verb's own summary lacks: lost or abandoned data, and unknown effects.
+
+    ``moves`` is false if the plan already has a table of moving tasks.
+    """
     volumes = lost_volumes(effects)
     for delayed in (False, True):
         if not (group := [volume for volume in volumes if volume.delayed is delayed]):

@@ -21,7 +21,7 @@ _ROTATED = {
 
 
 def node_after(node: Node, spec: Spec) -> Node:
-    """A node with another spec."""
+    """Returns the node with a new spec applied."""
     role, availability = str(spec.get("Role") or node.role), str(spec.get("Availability") or node.availability)
     return changed(node, role=role.lower(), availability=availability.lower(), labels=as_object(spec.get("Labels")))
 
@@ -37,14 +37,14 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
 
 
 def weakened(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Promotions that leave no manager to spare where there was one, or no quorum."""
+    """Yields an effect if promoting the nodes loses the quorum or its tolerance of a manager failure."""
     change: QuorumChange = promoting(nodes, snapshot)
     if nodes and change.after.spare <= 0 and change.after.spare < change.before.spare:
         yield PredictedEffect(Action.WEAKEN, "quorum", note=str(change.after))
 
 
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """A node is taken out of the list; one that is down only takes up a row."""
+    """Yields the effects of removing a node. A worker that is down is only a stale list entry."""
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
     yield from _vacated(node, snapshot)

@@ -22,7 +22,7 @@ from backends.state.relations import relations
 _SHARES = ("nfs", "nfs4", "cifs", "smb3")
 #: Go sorts up to this many slots stably. Beyond that, which of two equal slots a scale-down takes is not predictable.
 _STABLE_SORT = 12
-#: Seconds by which the manager's time for a status, which the API does not show, may follow the node's.
+#: Seconds by which the manager's status timestamp, which the API does not show, may lag the node's.
 _STATUS_DELAY = 1.0
 
 
@@ -44,8 +44,9 @@ class SpecUpdate:
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
-        """Whether the updater replaces a task (``IsTaskDirty``); ``None`` where that depends on ports which it had in a
-        spec that is no longer stored."""
+        """Whether the updater replaces a task (``IsTaskDirty``); ``None`` if that depends on the ports of a spec that
+        is no longer stored.
+        """
         current, desired = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
         if template != desired:
@@ -123,7 +124,7 @@ def _slots(service: Service, snapshot: Snapshot) -> list[_Slot]:
 
 
 def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
-    """The nodes that take tasks and meet a service's constraints, whether or not they have room."""
+    """The nodes that accept tasks and meet a service's constraints, regardless of capacity."""
     return [node for node in snapshot.nodes.values() if node.takes_tasks and matches(service, node)]
 
 
@@ -172,7 +173,7 @@ def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
-    """A slot gets a new task of ``service``; ``moves`` is true where the old task's node is out of the question."""
+    """Yields the effects of a new task in a slot. ``moves`` is true if it cannot run on the old task's node."""
     data = local_data(service, snapshot, (task.node_id,)) if not service.mode.is_global and task.node_id else ()
     fitting: set[str] = set()
     if moves or data:
@@ -182,7 +183,7 @@ def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, mov
     effect = _effect(action, task, service, snapshot, delayed=_history_limit(service, snapshot) not in (0, 1))
     yield effect
     if data:
-        # A full node may get room from another service.
+        # Another service may free capacity on a full node.
         eligible = {node.id for node in eligible_nodes(service, snapshot)}
         if fitting or eligible - {task.node_id, *(own.node_id for own in _remaining(service, (), snapshot))}:
             leaves = (
@@ -193,7 +194,7 @@ def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, mov
 
 
 def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The data that pending replicas may start without: it is where their slot ran last."""
+    """Yields the data that pending replicas may start without, because it is on the node where their slot last ran."""
     for slot in _slots(service, snapshot) if service.mounts and not service.is_job else ():
         last = next((task for task in reversed(slot.tasks) if task.container_id), None)
         if last is None or slot.active is None or slot.active.node_id:
@@ -316,7 +317,7 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
 
 
 def _scale_down_order(occupied: Sequence[tuple[_Slot, Task]]) -> list[tuple[float, _Slot, Task]]:
-    """Ranks slots as a scale-down keeps them: one per node in turn, running ones first, unassigned ones last."""
+    """Ranks slots in the order a scale-down keeps them: round-robin over nodes, running first, unassigned last."""
     per_node = Counter[str]()
     ranked: list[tuple[float, _Slot, Task]] = []
     for slot, task in sorted(occupied, key=lambda pair: (pair[1].state != "running", pair[1].slot)):
@@ -348,7 +349,7 @@ def _global(
 
 
 def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
-    """The tasks of a service that stop when a node no longer takes it."""
+    """The tasks of a service that stop when a node is no longer eligible for it."""
     tasks = (task for slot in _slots(service, snapshot) for task in slot.tasks)
     return [task for task in tasks if _is_active(task) and task.node_id == node_id]
 
@@ -372,9 +373,11 @@ def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
 def node_changed(
     node: Node, snapshot: Snapshot, current: Mapping[str, SpecUpdate] = MappingProxyType({})
 ) -> Iterator[PredictedEffect]:
-    """The tasks that stop, move or start when a node gets another availability, role or labels; ``node`` is as it will
-    be. A paused node keeps its tasks, whatever their constraints say. ``current`` has the unchanged specs of the
-    ``possibly_outdated`` services, by ID."""
+    """Yields the tasks that stop, move or start when a node's availability, role or labels change.
+
+    ``node`` is the new state. A paused node keeps its tasks regardless of their constraints. ``current`` holds the
+    unchanged specs of the ``possibly_outdated`` services, by ID.
+    """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
         fits, slots = matches(service, node), _slots(service, snapshot)
@@ -417,7 +420,7 @@ def _reconciled(
 
 
 def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """What follows if a pending task starts for which an update has been waiting."""
+    """Yields the effects of starting a pending task that was blocking an update."""
     if service.update is None or service.update.state not in ("updating", "rollback_started") or service.is_job:
         return
     started = service.update.started or float("inf")
@@ -432,7 +435,7 @@ def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """What follows if a task of a global job ends. Only then does the job catch up with changes of nodes."""
+    """Yields the effects of a global job's task ending. Only then does the job catch up with node changes."""
     current = [
         task
         for task in relations(snapshot).tasks_of(service.id)
@@ -449,7 +452,7 @@ def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """What follows if the swarm rejects a task that has its node already. A completed task of a job runs again."""
+    """Yields the effects of the swarm rejecting an assigned task. A completed job task runs again."""
     service = snapshot.services[task.service_id]
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
     if task.is_over:
@@ -465,7 +468,7 @@ def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """What follows if the swarm rejects tasks of a service as soon as they have a node."""
+    """Yields the effects of the swarm rejecting a service's tasks as soon as they are assigned."""
     for slot in _slots(service, snapshot):
         if (task := slot.active) is not None and not task.node_id:
             yield from rejected(task, snapshot)
@@ -473,7 +476,7 @@ def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[Predicte
 
 
 def _history_lost(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The successors of a rejected task may be rejected too, and fill the history. That of a job is not limited."""
+    """Replacements of a rejected task may be rejected too, and fill the task history. A job's history is unlimited."""
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
         yield from _maybe(_deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot))
 
@@ -486,7 +489,7 @@ def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def container_ended(task_id: str, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """What the swarm does when the container of a task is stopped or removed by hand."""
+    """Yields the swarm's reaction when a task's container is stopped or removed manually."""
     task = snapshot.tasks.get(task_id)
     service = snapshot.services.get(task.service_id) if task is not None else None
     if task is None or service is None or not _is_active(task):

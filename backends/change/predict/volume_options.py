@@ -21,13 +21,13 @@ _REMEDY = "To apply the settings, use a new volume name, or remove the volume wi
 
 @dataclass(frozen=True, slots=True)
 class _VolumeMount:
-    """A named volume as a container or service asks for it."""
+    """A named volume as a container or service requests it."""
 
     name: str
     options: Spec
     node_ids: Sequence[str]
     changed: bool = False
-    """The service has asked for other settings before."""
+    """True if the service previously requested different settings."""
 
 
 async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
@@ -56,7 +56,7 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
 
 
 async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_VolumeMount]:
-    """The mounts that a command sets. A deploy sets all of its file, also those of services that it does not write."""
+    """Returns the mounts that a command sets. A deploy sets all mounts in its file, even of unchanged services."""
     mounts: list[_VolumeMount] = []
     services: list[tuple[Spec, Sequence[Spec]]] = []
     for step in compiled.writes:

@@ -1,4 +1,4 @@
-"""Predicts a plan by interpreting its API writes, so that all verbs that send the same have the same prediction."""
+"""Predicts a plan's effects from its API writes, so that verbs with the same writes get the same prediction."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class _Predictor:
         self._before = {target.id: as_object(target.before) for target in compiled.targets}
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
-        """Services as the writes so far leave them."""
+        """Services, with the writes so far applied."""
         self._written_nodes: set[str] = set()
         """IDs of the nodes that the swarm may write, apart from those where tasks of a network come or go."""
         self._promoted: list[Node] = []
@@ -75,7 +75,7 @@ class _Predictor:
         """Names by the placeholder for their ID."""
 
     async def of_steps(self) -> list[list[PredictedEffect]]:
-        """The effects of each step on what it addresses."""
+        """Returns each step's direct effects on its target."""
         return [[] if step.reads else await self._effects(step) for step in self._steps]
 
     def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
@@ -127,7 +127,7 @@ class _Predictor:
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Adds to the last write what follows from the effects of all writes together."""
+        """Adds the combined side effects of all writes to the last write."""
         services, snapshot = self._services, self._snapshot
         writes = [index for index, step in enumerate(self._steps) if not step.reads]
         direct = [effect for effects in steps for effect in effects]
@@ -214,7 +214,7 @@ class _Predictor:
         )
         if container is None and details is None and act == "remove" and params.get("force"):
             return [PredictedEffect(Action.REMOVE, "container", name, node=self._node).as_missing()]
-        # What the engine does not show is taken to be running: that is the case with the most effects.
+        # Assume that a container that cannot be inspected is running: that case has the most effects.
         details = as_object(details) or {"Name": name, "State": {"Running": True}}
         effects = list(containers.action_effects(act, params, as_object(step.body), details, self._snapshot))
         if any(effect.action in (Action.START, Action.STOP, Action.RESTART) for effect in effects):
@@ -295,7 +295,7 @@ class _Predictor:
                 yield PredictedEffect(Action.REMOVE, "image", name, node=node).as_missing()
             store.remove(name)
             yield from (PredictedEffect(Action.UNTAG, "image", tag, node=node) for tag in store.untagged[untagged:])
-            # Parents come back with the image that had them.
+            # Pulling an image again also restores its parents.
             pullable = any(can_be_pulled(image, snapshot) for image in store.deleted[deleted:])
             for image in store.deleted[deleted:]:
                 yield PredictedEffect(Action.REMOVE, "image", image.name, image.image_id, node, recoverable=pullable)

@@ -1,4 +1,4 @@
-"""Several changes as one: planned together, asked about once, done one after the other, with a result for each."""
+"""Batches of changes: planned together, confirmed once and applied in sequence, with a result for each."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from backends.model import Key, Snapshot
 from backends.network_survey import survey
 from backends.state.wording import listing
 
-#: Order of several changes, shown in their question.
+#: Shown in the confirmation of a batch.
 ORDER = "One after the other; after a failure the rest is not changed."
 
 
@@ -39,15 +39,17 @@ class Batch:
     async def apply(
         self, on_progress: ProgressCallback, *, on_accepted: AcceptedCallback | None = None
     ) -> tuple[ChangeResult, ...]:
-        """Does them until one fails; what came of each that was begun. One whose answer was lost is looked for when
-        the engine is back. Raises as ``Changer.apply`` does."""
+        """Applies the changes until one fails, and returns the results of those that were started.
+
+        A change whose response was lost is rechecked when the engine is back. Raises as ``Changer.apply`` does.
+        """
         first = self.parts[0][0]
         first.require_writable()
         with first.operation(self.whole.plan.title, [prepared for _, prepared in self.parts]) as operation:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """The parts with changers that keep the record of ``operation``."""
+        """Returns the parts with changers that record their progress in ``operation``."""
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
     @staticmethod
@@ -68,12 +70,12 @@ class Batch:
         return tuple(results)
 
     def record_unsent(self, ending: Ending) -> None:
-        """Writes down what was not sent. Raises ``OSError``."""
+        """Records in the journal that the changes were not sent. Raises ``OSError``."""
         for changer, prepared in self.parts:
             changer.record_unsent(prepared, ending)
 
     def summarize(self, results: Sequence[ChangeResult]) -> str:
-        """Reports the results, and what was not begun."""
+        """Summarizes the results, and the changes that were not started."""
         skipped = [name for _, prepared in self.parts[len(results) :] for name in prepared.plan.request.subjects]
         texts = [end.text if not end.ok else end.message for end in results]
         if skipped:
@@ -89,7 +91,7 @@ async def apply_part(
     *,
     waits: bool = True,
 ) -> ChangeResult:
-    """Does one of several. One whose answer was lost is looked for when the engine is back, if it ``waits``."""
+    """Applies one change of a batch. With ``waits``, a lost response is rechecked when the engine is back."""
     result = await changer.apply(
         prepared, on_progress, override=prepared.plan.fatal, wait_forever=True, on_accepted=on_accepted
     )
@@ -100,16 +102,18 @@ async def apply_part(
 
 
 def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> ProgressCallback:
-    """Says how many are done before how this one stands."""
+    """Wraps a progress callback to prefix each message with ``N of M``."""
     return lambda text: on_progress(f"{number} of {count}: {text}")
 
 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Plans them all, or says what is wrong with the first that cannot be. Only looks. ``meant`` as in
-    ``Changer.prepare``. ``in_order``: each is planned as if those before it were made, and no other. Raises
-    ``BackendError`` where the engine cannot be asked."""
+    """Plans all requests, or returns the errors of the first invalid one. Read-only.
+
+    ``expected`` is as in ``Changer.prepare``. With ``in_order``, each request is planned as if only the earlier ones
+    had been applied. Raises ``BackendError`` if the engine cannot be queried.
+    """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
     for number, request in enumerate(requests):
@@ -135,7 +139,7 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Adds what no part causes alone: new tasks that compete for room, and services that lose all their tasks."""
+    """Adds effects that no part causes alone: new tasks competing for capacity, and services losing all their tasks."""
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
     if sum(any(effect.kind == "task" for effect in step.effects) for step in writes) < 2:
@@ -211,14 +215,17 @@ def _drains(drains: Sequence[Drain]) -> Drain:
 
 
 def _node_names(parts: Sequence[Prepared]) -> str:
-    """The nodes that changes of single engines are for."""
+    """Lists the nodes that the node-local changes apply to."""
     local = [one for one in parts if verb_of(one.plan.request).is_node_local(one.plan.request, one.snapshot)]
     return listing([*dict.fromkeys(one.snapshot.node_name(one.snapshot.node_id) for one in local)])
 
 
 def _title(plans: Sequence[Plan], nodes: str = "") -> str:
-    """``Restart 3 services`` where the same is done to each, ``Create config web_v2 and update 3 services`` where that
-    follows from the first, ``Clean up worker-1``, else how many changes there are."""
+    """Returns the title of a batch.
+
+    Examples: ``Restart 3 services``, ``Create config web_v2 and update 3 services``, ``Clean up worker-1``. Falls back
+    to the number of changes.
+    """
     if len(plans) > 1 and [isinstance(plan.request, DataCreate) for plan in plans[:2]] == [True, False]:
         then = plans[1].title if len(plans) == 2 else _title(plans[1:], nodes)
         return f"{plans[0].title} and {then[0].lower()}{then[1:]}"

@@ -1,8 +1,8 @@
-"""The objects that a change is about, by ID: what was meant when it was asked for is what it is done to, or nothing is.
+"""Binds a change to object IDs, so that it applies to the objects the user selected or to none.
 
-Names stay in the plan and in the line that is shown; an ID takes their place when a request is sent. An object that was
-removed and created again under its old name is another one. Volumes and image tags have no ID to send: they are looked
-up once more just before they are removed.
+Plans and displayed commands keep the names; IDs replace them when a request is sent. An object that was removed and
+recreated under the same name is a different object. Volumes and image tags have no ID to send, so they are looked up
+again just before removal.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from backends.errors import NotFound
 from backends.model import Key, Kind, Snapshot
 
 NamedObject = tuple[Kind, str]
-"""An object as a request names it."""
+"""An object's kind and the name a request uses for it."""
 Bound = Mapping[NamedObject, str]
-"""The ID of each object that a request names, as far as it is known."""
+"""The ID of each object that a request names, where known."""
 
 _KINDS = {Source(kind): Kind(kind) for kind in ("service", "node", "network", "container", "secret", "config")}
 
@@ -36,31 +36,33 @@ def named_objects(request: Request) -> tuple[NamedObject, ...]:
     for number, word in enumerate(request.arguments if sources else ()):
         kind = _KINDS.get(sources[min(number, len(sources) - 1)])
         if kind is not None:
-            # ``service scale`` writes the number behind the name.
+            # ``service scale`` appends the replica count to the name.
             objects.append((kind, word.partition("=")[0] if kind is Kind.SERVICE else word))
     return tuple(objects)
 
 
 def bind_one(target: NamedObject, snapshot: Snapshot) -> str:
-    """The ID of what a name means now; empty where it means nothing."""
+    """Returns the ID that a name currently resolves to, or an empty string."""
     match = find(snapshot, *target)
     return match.id if match is not None else ""
 
 
 def bind(request: Request, snapshot: Snapshot) -> Bound:
-    """Binds the names of a request to the IDs that they mean now."""
+    """Resolves the names in a request to their current IDs."""
     ids = {one: bind_one(one, snapshot) for one in named_objects(request)}
     return MappingProxyType({one: id for one, id in ids.items() if id})
 
 
 def keys_of(bound: Bound) -> tuple[Key, ...]:
-    """The objects themselves."""
     return tuple(Key(kind, id) for (kind, _), id in bound.items())
 
 
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:
-    """Why a request is not about the objects that were meant any more, as a sentence; empty where it is. Kinds of
-    which none was meant by ID are not looked at."""
+    """Returns an error message if a request's names no longer resolve to the ``expected`` objects, else an empty
+    string.
+
+    Kinds that do not occur in ``expected`` are not checked.
+    """
     bound = bind(request, snapshot)
     for target in named_objects(request):
         expected_ids = {key.id for key in expected if key.kind is target[0]}
@@ -70,29 +72,29 @@ def stale_target_message(request: Request, snapshot: Snapshot, expected: Collect
 
 
 def removed_message(name: str, *, recreated: bool = False) -> str:
-    """The sentence for an object that is not there any more; ``anew``: another one has its name by now."""
+    """Returns the message for an object that no longer exists. ``recreated``: another object now has its name."""
     return f"{name} was removed{' and created again' if recreated else ''} meanwhile; nothing was sent."
 
 
 class BoundEngine:
-    """An engine that is asked about the objects that a change is bound to, by ID, and about no others of their names.
-    Implements ``Lookup``."""
+    """A ``Lookup`` that addresses a change's objects by their bound IDs instead of by name."""
 
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """``now`` is what is known when something is gone: whether there is another one of its name. ``planned`` is
-        the snapshot of the plan."""
+        """``now`` returns the current snapshot, used to detect a recreated object.
+
+        ``planned`` is the plan's snapshot.
+        """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None
 
     @property
     def api_version(self) -> str:
-        """The engine's."""
         return self._engine.api_version
 
     async def call(self, method: str, path: str, *, body: Json = None, **more: Any) -> Json:
-        """Makes one call; where its object is gone, the error names it."""
+        """Makes one call. If its object no longer exists, the error names it."""
         path, body = self._with_ids(method, path, body)
         try:
             if method == "DELETE" and self._identities is not None:

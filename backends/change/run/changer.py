@@ -1,5 +1,7 @@
-"""Changes from request to result: planned, written to the journal, sent, watched. The one way of the screen, of the
-``:`` line and of ``dnet-tui do`` alike."""
+"""Takes a change from request to result: plans, journals, sends and watches it.
+
+The UI, the ``:`` command line and ``dnet-tui do`` all use this code path.
+"""
 
 from __future__ import annotations
 
@@ -55,14 +57,14 @@ from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope
 
 ProgressCallback = Callable[[str], None]
-"""Hears how it stands, in words, when that has changed."""
+"""Called with a status message whenever the progress changes."""
 AcceptedCallback = Callable[[Outcome, tuple[Goal, ...]], None]
-"""Hears that the engine has taken it, and what is watched from then on."""
+"""Called when the engine has accepted a change, with the goals that are watched from then on."""
 
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """A plan with all that was looked up for it: ready to be sent."""
+    """A plan with all its lookups done, ready to be sent."""
 
     plan: Plan
     snapshot: Snapshot
@@ -70,7 +72,7 @@ class Prepared:
     entry: JournalEntry
     """The journal entry before it is sent."""
     bound: Bound = field(default_factory=dict)
-    """The objects that it names, by ID: it is done to these, whatever their names mean by then."""
+    """IDs of the objects it names. The change applies to these even if the names are later reused."""
 
     @property
     def keys(self) -> tuple[Key, ...]:
@@ -85,7 +87,7 @@ class Prepared:
 
     @property
     def changes(self) -> bool:
-        """True where a write would be sent."""
+        """True if a write would be sent."""
         return bool(self.compiled.writes)
 
 
@@ -98,21 +100,21 @@ class Changer:
     context: str = ""
     """Name of the cluster in the journal."""
     readonly: bool | str = False
-    """Refuses every change; a sentence gives the reason."""
+    """Refuses every change. A string gives the reason."""
     now: Callable[[], float] = time.time
     """Seconds since the epoch."""
     clock: Clock = field(default_factory=SystemClock)
     """Clock for waiting."""
     node_id: str = ""
-    """The node that changes are made on; empty is the one of the cluster's engine."""
+    """The node that changes are made on; empty means the node of the cluster's engine."""
     node_engine: Engine | None = None
     """The engine of another node."""
     everywhere: bool = False
-    """Asks every node for its networks and containers before planning."""
+    """True to query every node for its networks and containers before planning."""
     recent_snapshot: Snapshot | None = None
-    """Answers of every node from a moment ago, shared by several changes."""
+    """A fresh snapshot of all nodes, shared by several changes."""
     tracker: Tracker | None = None
-    """Records what is sent, where that is a part of a change of several steps."""
+    """Records the writes if they are part of a multi-step change."""
 
     @property
     def engine(self) -> Engine:
@@ -120,8 +122,11 @@ class Changer:
         return self.node_engine or self.cluster.engine
 
     async def for_request(self, request: Request, recent_snapshot: Snapshot | None = None) -> Changer:
-        """The changer that sends a request to its node, or to the one that has its objects, connected first where need
-        be. Raises ``BackendError``, and ``BadCommand`` where the node is not known or not clear."""
+        """Returns the changer for a request's node, or for the node that has its objects, connecting to it if
+        necessary.
+
+        Raises ``BackendError``, and ``BadCommand`` if the node is unknown or ambiguous.
+        """
         verb, snapshot = verb_of(request), self.cluster.snapshot
         node_id = ""
         if request.node:
@@ -150,12 +155,12 @@ class Changer:
         )
 
     def require_writable(self) -> None:
-        """Raises ``ReadOnly`` where this session changes nothing."""
+        """Raises ``ReadOnly`` if this session is read-only."""
         if self.readonly:
             raise ReadOnly(self.readonly)
 
     async def survey(self, request: Request) -> Snapshot:
-        """Reads anew what the plan of a request stands on. Raises ``BackendError``."""
+        """Reloads the objects that a request's plan depends on. Raises ``BackendError``."""
         if self.everywhere:
             snapshot = self.recent_snapshot or (await survey(self.cluster)).snapshot
             snapshot = await self._with_aliases(request, await self._seen_from_node(snapshot))
@@ -165,8 +170,11 @@ class Changer:
         return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
-        """The engine's role decides what is listed, and the feed notices a new role late: after a lock, an unlock,
-        a promotion or a demotion. ``/info`` is slow, so it is read only where the role is in doubt."""
+        """Lists the objects again, according to the engine's role.
+
+        The feed is late to notice a new role after a lock, unlock, promotion or demotion. ``/info`` is slow, so it is
+        read only if the role is in doubt.
+        """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
         if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).alone):
             snapshot = await self._with_info(snapshot)
@@ -179,7 +187,7 @@ class Changer:
         return fold(snapshot, [EngineInfoReceived(await self.engine.info(), self.now())]).snapshot
 
     async def _with_listings(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        # A swarm that is being begun, or begun anew without its majority, cannot be asked.
+        # A swarm that is being initialized, or reinitialized without quorum, cannot be queried.
         is_init = verb_of(request).name == "swarm init"
         kinds = [Kind.NETWORK] + ([Kind.NODE, Kind.SERVICE] if snapshot.is_manager and not is_init else [])
         more = {kind for kind, _ in named_objects(request)} | verb_of(request).needs
@@ -195,15 +203,17 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """The snapshot with the info of the engine that is changed: its API version and image store decide. That of a
-        manager is read anew, since it may have been demoted."""
+        """Returns the snapshot with the target engine's info, whose API version and image store apply.
+
+        A manager's info is read again, since it may have been demoted.
+        """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
             snapshot = replace(snapshot, engines={**snapshot.engines, self.node_id: await self.node_engine.info()})
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """The services and tasks behind the containers of a request, which only a manager can list."""
+        """Adds the services and tasks that own a request's containers. Only a manager can list them."""
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
         if not ids or not self.cluster.snapshot.is_manager or self.cluster.snapshot.manager_problem:
@@ -214,7 +224,7 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """The tasks that a change may affect although it does not address their services."""
+        """Adds the tasks of other services that a change may affect."""
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
             return snapshot
@@ -229,7 +239,7 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager) if ids else snapshot
 
     async def _with_tasks(self, request: Request, snapshot: Snapshot, at: float) -> Snapshot:
-        """The tasks of the services that it changes, as they are before."""
+        """Adds the current tasks of the services that a request changes."""
         if Kind.TASK not in verb_of(request).needs or not snapshot.is_manager:
             return snapshot
         names = set(request.subjects)
@@ -245,7 +255,7 @@ class Changer:
         return fold(snapshot, [_listing(Kind.TASK, tasks, at, snapshot, frozenset(ids))]).snapshot
 
     async def _with_aliases(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """The names by which the container of a request is found: listings do not tell them."""
+        """Adds the network aliases of a request's container, which listings omit."""
         name = next((name for kind, name in named_objects(request) if kind is Kind.CONTAINER), "")
         container = find_container(snapshot, name) if name else None
         if container is None:
@@ -270,9 +280,11 @@ class Changer:
         expected: Collection[Key],
         alongside: Sequence[Request] = (),
     ) -> Prepared | tuple[FlagError, ...]:
-        """Plans and compiles. Only looks. ``meant`` are the objects that it was asked for: where a name of the request
-        is none of them any more, that is an error. ``beside`` is what is done together with it. Raises
-        ``BackendError`` where the engine cannot be asked."""
+        """Plans and compiles a request. Read-only.
+
+        ``expected`` are the objects the user selected: it is an error if a name no longer resolves to one of them.
+        ``alongside`` are the other requests of the same batch. Raises ``BackendError`` if the engine cannot be queried.
+        """
         env = env or self.environment
         snapshot = await self.survey(request)
         # On our own engine the plain command means the same.
@@ -302,12 +314,12 @@ class Changer:
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
-        """The plan of both changes put together after a conflict (``Outcome.retry``)."""
+        """Plans the merge of two conflicting changes (``Outcome.retry``)."""
         snapshot = await self.survey(compiled.request)
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
 
     def inspector(self, snapshot: Snapshot) -> Inspector:
-        """The reads of one prediction."""
+        """Returns an inspector for one prediction."""
         return Inspector(snapshot, self.engine, self.cluster.engine_at, self._with_other_tasks)
 
     def _prepared(self, planned: Plan, snapshot: Snapshot) -> Prepared:
@@ -330,7 +342,7 @@ class Changer:
         return Prepared(planned, snapshot, entry, bound)
 
     def operation(self, title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> Operation:
-        """Keeps the record of a change of several steps, by which it can be finished or undone if we are killed."""
+        """Creates the record of a multi-step change, so that it can be finished or undone if this process is killed."""
         swarm, engine = cluster_ids(self.cluster.snapshot)
         record = replace(record_of(title, parts, restores), time=self.now(), swarm=swarm, engine=engine)
         return Operation(record, folder_of(self.journal))
@@ -338,8 +350,10 @@ class Changer:
     async def submit(
         self, prepared: Prepared, *, override: bool = False, on_progress: ProgressCallback = lambda _: None
     ) -> Outcome:
-        """Sends it once; ``tell`` hears how far a pull is. Raises ``ReadOnly``, and ``OSError`` where the journal
-        cannot be written: then nothing was sent. It goes to the objects of the plan, by ID."""
+        """Sends a change once, addressing the plan's objects by ID. ``on_progress`` receives the progress of pulls.
+
+        Raises ``ReadOnly``, and ``OSError`` if the journal cannot be written; in both cases nothing was sent.
+        """
         self.require_writable()
         plan = prepared.plan
         if plan.verdict is ConfirmationLevel.REFUSE and not override and prepared.changes:
@@ -360,7 +374,7 @@ class Changer:
             reconnect=self.engine.connect,
             clock=self.clock,
             journal=self.journal,
-            entry=replace(prepared.entry, time=self.now()),  # its question may have stood for long
+            entry=replace(prepared.entry, time=self.now()),  # the confirmation may have been open a while
             pull=lambda step: pull(self.engine, step, on_progress),
             observer=WriteRecorder(self.tracker, prepared, self.now, self.engine.api_version) if self.tracker else None,
         )
@@ -373,12 +387,12 @@ class Changer:
 
     @property
     def environment(self) -> CommandEnvironment:
-        """What plans read of this machine."""
+        """The local environment that plans read."""
         state = str(self.journal.path.parent) if self.journal.path is not None else ""
         return CommandEnvironment(api_version=self.engine.api_version, state=state)
 
     def goals(self, prepared: Prepared, outcome: Outcome) -> tuple[Goal, ...]:
-        """Goals to watch after the engine took the change."""
+        """Returns the goals to watch once the engine has accepted the change."""
         return watches(outcome, prepared.compiled, prepared.snapshot) if is_watched(prepared.plan.request) else ()
 
     async def follow(
@@ -390,8 +404,11 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits until it has converged, or it is known that it will not, and writes that down. ``patient`` waits for
-        ever for an engine that does not answer. The caller sees to it that what ``watch.wanted`` says is fresh."""
+        """Waits until a change has converged or failed, and journals the result.
+
+        ``wait_forever`` keeps waiting while the engine does not respond. The caller must keep the data that the goals
+        need up to date.
+        """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
         # Nodes are never hurried: draining several at once would take their services down.
@@ -425,8 +442,7 @@ class Changer:
         wait_forever: bool = False,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult:
-        """Sends it once and waits until it has converged. ``taken`` hears when the engine has taken it, with what is
-        watched from then on. Raises as ``take`` does."""
+        """Sends a change once and waits until it has converged. Raises as ``submit`` does."""
         outcome = await self.submit(prepared, override=override, on_progress=on_progress)
         goals = self.goals(prepared, outcome)
         if on_accepted is not None and outcome.state is OutcomeState.DONE:
@@ -441,8 +457,10 @@ class Changer:
         *,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult | None:
-        """Waits until the engine answers and can decide again, and looks for a change of which nothing was known;
-        nothing is sent. What it came to, ``None`` where still nothing is known of it."""
+        """Waits until the engine is back with quorum, then checks whether a change with an unknown outcome was applied.
+
+        Sends nothing. Returns ``None`` if the outcome is still unknown.
+        """
         await self.wait_until_available()
         engine = BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot)
         rechecked = await recheck(outcome, prepared.compiled, engine, self.engine.connect, self.clock)
@@ -459,7 +477,7 @@ class Changer:
         return result
 
     async def wait_until_available(self) -> None:
-        """Returns once the cluster is there, and its managers agree."""
+        """Returns once the cluster is connected and has quorum."""
         updated = asyncio.Event()
         unsubscribe = self.cluster.subscribe(lambda _: updated.set())
         try:
@@ -473,17 +491,17 @@ class Changer:
             unsubscribe()
 
     def record_unsent(self, prepared: Prepared, ending: Ending) -> None:
-        """Writes down what was not sent: cancelled, or only looked at. Raises ``OSError``."""
+        """Journals a change that was cancelled or only planned. Raises ``OSError``."""
         self.journal.append(prepared.entry.ended(ending, "Nothing was sent."))
 
     def _close(self, prepared: Prepared, result: ChangeResult) -> None:
         entry = result.outcome.entry or prepared.entry
-        with contextlib.suppress(OSError):  # its beginning is there; a full disk does not make it undone
+        with contextlib.suppress(OSError):  # the start is journaled; a full disk does not undo the change
             self.journal.append(entry.ended(result.ending, result.message, result.seconds))
 
 
 async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:
-    """Lists the tasks of some services anew. The filter fails on a service that is gone: then all are listed."""
+    """Lists the tasks of some services again. The filter fails on a removed service; then all tasks are listed."""
     wanted = set(service_ids)
     try:
         tasks = await manager.list(Kind.TASK, {"service": list(service_ids)})

@@ -1,4 +1,4 @@
-"""The engine's refusals in words that help, each at its field; the original is kept in the error."""
+"""Translates engine errors into diagnostics with a field and a suggested fix. The error keeps the original text."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from backends.errors import BackendError, Unreachable
 
 _NAME_OR_LOGIN = "check the image's name; for a private one, docker login first"
 _TAG = "a tag that the registry has"
-#: (what the engine says, the flag or argument, our sentence or empty for the engine's, what would be right).
-#: Texts are those of engines 20.10 to 29.7.
+#: (engine error pattern, flag or argument, our message or empty for the engine's, suggested fix).
+#: The patterns match engines 20.10 to 29.7.
 _TABLE: tuple[tuple[str, str, str, str], ...] = (
     (r"name conflicts with an existing object: (\w+) (?P<name>\S+) already exists", "name", "", "another name"),
     (r"network with name (?P<name>\S+) already exists", "NETWORK", "", "another name"),
@@ -152,10 +152,12 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
 
 
 def explain_error(engine_error: BackendError, known_flags: frozenset[str] = frozenset()) -> Diagnostic:
-    """The engine's refusal as a finding of a field. ``known_flags`` are those of the verb: a listed flag becomes its
-    ``-add`` where the verb has only that."""
+    """Converts an engine error to a diagnostic for a field.
+
+    ``known_flags`` are the verb's flags. A flag maps to its ``-add`` variant if the verb only has that.
+    """
     if isinstance(engine_error, Unreachable):
-        # Said by this side of the connection: the engine refused nothing.
+        # Raised by the client; the engine did not reject anything.
         return error(str(engine_error), "", engine_error.hint)
     for pattern, flag, message, instead in _TABLE:
         match = re.search(pattern, engine_error.original, re.IGNORECASE | re.DOTALL)
@@ -172,6 +174,6 @@ def _flag(flag: str, known: frozenset[str]) -> str:
 
 
 def _single_line(text: str) -> str:
-    """Several lines as one."""
+    """Joins several lines into one capitalized sentence."""
     words = " ".join(text.split())
     return f"{words[:1].upper()}{words[1:]}{'' if words.endswith('.') else '.'}"

@@ -1,5 +1,7 @@
-"""Recognises what has no ID: volumes, image names and the specs that were written. Removes volumes and images only
-while their names mean what they meant in the plan."""
+"""Identifies things that have no ID: volumes, image names and written specs.
+
+Volumes and images are removed only if their names still refer to what was planned.
+"""
 
 from __future__ import annotations
 
@@ -19,12 +21,12 @@ from backends.wire import rfc3339
 #: HTTP's status for a request whose precondition failed.
 _PRECONDITION_FAILED = 412
 
-#: Fields that do not tell whose write a spec is: the engine replaces them, or does not return them.
+#: Fields that cannot identify a write, because the engine replaces them or does not return them.
 _NOT_COMPARED = frozenset({"Data", "SecretID", "ConfigID"})
 
 
 def digest(spec: object) -> str:
-    """Long enough to tell that a spec is another one, and too short to tell what it was."""
+    """Returns a hash that is long enough to detect a changed spec, and too short to reveal its content."""
     return blake2b(json.dumps(spec, sort_keys=True).encode(), digest_size=4).hexdigest()
 
 
@@ -53,7 +55,7 @@ def _comparable(value: Any, key: str = "") -> Any:
 
 
 def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
-    """What stands for the ID of a volume or an image name in a snapshot; empty for anything else."""
+    """Returns a substitute ID for a volume or image name in a snapshot; empty for other collections."""
     if collection == "images":
         return ImageStore(snapshot).resolve(name)[0]
     volume = _own_volume(snapshot, name) if collection == "volumes" else None
@@ -81,10 +83,10 @@ class Identities:
         self._engine, self._planned = engine, planned
         self._images: ImageStore | None = None
         self._untagged: set[str] = set()
-        """Names that earlier calls of this change took away."""
+        """Tags that earlier calls of this change removed."""
 
     async def delete(self, path: str, **more: Any) -> Json:
-        """Raises ``ApiError``, with nothing sent, where the object is not the planned one or cannot be looked up."""
+        """Raises ``ApiError`` without deleting if the object is not the planned one or cannot be inspected."""
         parsed = ApiCall("DELETE", path).parsed
         collection, name = parsed.collection, parsed.name
         if collection in ("volumes", "images"):
@@ -92,7 +94,7 @@ class Identities:
                 current = await self._engine.call("GET", inspect_path(collection, name))
                 problem = (self._volume if collection == "volumes" else self._image)(name, current)
             except NotFound:
-                problem = ""  # the engine says so itself, in the words that docker prints
+                problem = ""  # let the engine report it, in docker's own words
             except BackendError as error:
                 problem = f"could not be checked again ({str(error).rstrip('.')})"
             if problem:
@@ -117,7 +119,7 @@ class Identities:
         image_id = self._images.resolve(name)[0]
         if nested(current, "Id") != image_id:
             return "names another image than in the plan"
-        # One name more or less decides whether the image itself goes.
+        # The set of tags decides whether the image itself is deleted.
         planned, tags = (
             {tag for tag in names if "@" not in tag} - self._untagged
             for names in (self._images.names[image_id], nested(current, "RepoTags") or ())

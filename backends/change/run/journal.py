@@ -1,7 +1,7 @@
-"""The journal: every change, appended to one file that only we may read, as the docker command it equals.
+"""The journal: an append-only, owner-only file that records every change as its docker command.
 
-A change is appended before it is sent and again with its outcome, so that one that killed us is in it too. A full file
-becomes ``journal-1.jsonl`` and so on, the highest number being the youngest, and stays readable.
+A change is appended before it is sent and again with its outcome, so it is recorded even if the process dies. A full
+file is rotated to ``journal-1.jsonl`` and so on; the highest number is the newest.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ from backends.change.request import Request
 from backends.model import Key, Kind, Snapshot
 from backends.redaction import redacted_text
 
-#: Format in each line. Lines of format 1 lack it, and the ID of their swarm.
+#: Format version in each line. Format 1 lines have neither this nor the swarm ID.
 FORMAT = 2
 #: Bytes read from the end to show the last entries.
 _TAIL = 1 << 20
-#: Bytes after which a new file is begun.
+#: Size in bytes at which the file is rotated.
 _MAX_SIZE = 10_000_000
-#: Seconds to wait for another process that writes; one that was suspended in the middle of it may never end.
+#: Seconds to wait for the lock. A process that was suspended while writing may never release it.
 _LOCK_TIMEOUT = 2.0
 
 
@@ -45,21 +45,21 @@ class Ending(StrEnum):
     """State of a change in the journal."""
 
     SENT = "sent"
-    """About to be sent; where this stays, the program ended before there was an answer."""
+    """About to be sent. As a final state, it means that the program exited before the response."""
     ACCEPTED = "taken"
-    """The engine took it; where this stays, nobody watched it to its end."""
+    """The engine accepted it. As a final state, it means that it was not watched to completion."""
     DONE = "done"
     """Converged, or nothing to wait for."""
     FAILING = "failing"
-    """The engine took it, and what it asks for does not come to run."""
+    """The engine accepted it, but its tasks do not run."""
     REFUSED = "refused"
-    """The engine did not take it, or not all of it."""
+    """The engine rejected all or part of it."""
     CONFLICT = "conflict"
-    """Somebody else changed the same meanwhile; nothing was sent over it."""
+    """Someone else changed the same object in the meantime; nothing was overwritten."""
     CANCELLED = "cancelled"
-    """Nobody confirmed it; nothing was sent."""
+    """Not confirmed; nothing was sent."""
     UNKNOWN = "unknown"
-    """Sent, without an answer."""
+    """Sent, but there was no response."""
     DRY = "dry run"
     """Only planned."""
 
@@ -73,33 +73,33 @@ class JournalEntry:
     context: str
     """The docker context, or the endpoint."""
     line: str
-    """The docker command that it equals."""
+    """The equivalent docker command."""
     outcome: str
-    """An ``Ending``, or the word of another version."""
+    """An ``Ending`` value, or an unknown value from another version."""
     detail: str = ""
-    """The outcome's sentence."""
+    """The outcome's message."""
     id: str = ""
-    """ID of the change, the same in all its entries: the last one counts."""
+    """ID of the change, shared by all its entries; the last entry wins."""
     what: str = ""
     """Kind and name of what it changes: ``service web``."""
     seconds: float = 0.0
     """Seconds until it had converged."""
     told: tuple[str, ...] = ()
-    """Sentences of its plan."""
+    """Summary lines of its plan."""
     sent: tuple[str, ...] = ()
     """The requests, ``POST /services/create``."""
     undo: str = ""
-    """The docker command that takes it back; empty where there is none."""
+    """The docker command that undoes it, if any."""
     lost: str = ""
-    """Why there is none, as a sentence."""
+    """Why it cannot be undone."""
     swarm: str = ""
-    """ID of the swarm that it was for; empty on a plain engine, and where a worker could not tell."""
+    """ID of the target swarm; empty on a standalone engine, or on a worker that does not know it."""
     engine: str = ""
-    """ID of the engine that it was sent to; with ``swarm`` empty in entries of format 1."""
+    """ID of the target engine. Like ``swarm``, empty in format 1."""
     node: str = ""
-    """ID of the node whose engine did it, where it changed what is of that engine alone."""
+    """ID of the target node, for node-local changes."""
     objects: tuple[str, ...] = ()
-    """Changed objects, ``service/ID``: undo leaves others of the same name alone."""
+    """Changed objects as ``service/ID``, so that undo ignores other objects with the same name."""
 
     @property
     def keys(self) -> tuple[Key, ...]:
@@ -108,44 +108,45 @@ class JournalEntry:
         return tuple(Key(Kind(kind), id) for kind, _, id in pairs if kind in _KINDS)
 
     def belongs_to(self, snapshot: Snapshot) -> bool | None:
-        """Tells whether it was made in the swarm, or on the plain engine, of ``known``; ``None`` where the entry does
-        not say."""
+        """Whether the change was made in the snapshot's swarm or standalone engine; ``None`` if the entry does not
+        record it.
+        """
         swarm, engine = cluster_ids(snapshot)
         if self.swarm and swarm:
             return self.swarm == swarm
         return self.engine == engine if self.engine else None
 
     def ended(self, outcome: str, detail: str = "", seconds: float = 0.0) -> JournalEntry:
-        """The same with its outcome."""
+        """Returns a copy with the outcome set."""
         return replace(self, outcome=str(outcome), detail=redacted_text(detail), seconds=round(seconds, 1))
 
 
 def new_entry(request: Request, context: str, now: float, snapshot: Snapshot | None = None) -> JournalEntry:
-    """The entry of a change that is about to be sent, its secrets left out. ``known`` is of the engine that gets it."""
+    """Returns the redacted entry for a change that is about to be sent. ``snapshot`` is the target engine's."""
     swarm, engine = cluster_ids(snapshot) if snapshot is not None else ("", "")
     line = redacted_line(request)
     return JournalEntry(now, context, line, Ending.SENT.value, id=uuid4().hex[:12], swarm=swarm, engine=engine)
 
 
 def cluster_ids(snapshot: Snapshot) -> tuple[str, str]:
-    """IDs of the swarm and of the engine, as far as they are known."""
+    """Returns (swarm ID, engine ID); each is empty if unknown."""
     info = snapshot.engine
     swarm = info.swarm.cluster_id if info is not None else ""
     return swarm or (snapshot.swarm.id if snapshot.swarm is not None else ""), info.id if info is not None else ""
 
 
 class JournalWriteError(OSError):
-    """A change could not be written down, and was not sent for that. Its text is a sentence."""
+    """A change was not sent because it could not be journaled."""
 
     def __str__(self) -> str:
         return folders.write_error_message(self.filename, self)
 
 
 class Journal:
-    """A file of entries, safe to be used by several processes at once; ``None`` keeps them in memory (the demo)."""
+    """A journal file that several processes can use at once. With path ``None`` (the demo), entries stay in memory."""
 
     def __init__(self, path: Path | None, on_unwritable: UnwritableHandler | None = None) -> None:
-        """``missing`` is asked where a change cannot be written down; without it nothing is sent then."""
+        """``on_unwritable`` decides whether to send a change that cannot be journaled. Without it, nothing is sent."""
         self._path, self._on_unwritable = path, on_unwritable
         self._entries: list[JournalEntry] = []
 
@@ -155,8 +156,10 @@ class Journal:
         return self._path
 
     def append(self, entry: JournalEntry) -> None:
-        """Adds one entry, on the disk when this returns. Raises ``NotWritten`` where that fails; nothing of it is in
-        the file then."""
+        """Appends an entry and syncs it to disk.
+
+        On failure, raises ``JournalWriteError`` and leaves no partial entry.
+        """
         if self._path is None:
             self._entries.append(entry)
             return
@@ -171,8 +174,10 @@ class Journal:
             raise JournalWriteError(error.errno, error.strerror, str(self._path)) from error
 
     async def record_start(self, entry: JournalEntry) -> None:
-        """Writes down what is about to be sent. Raises ``OSError`` where that cannot be done, and nobody wants it to be
-        sent all the same."""
+        """Journals a change that is about to be sent.
+
+        Raises ``OSError`` on failure, unless the user chooses to send it anyway.
+        """
         try:
             self.append(entry)
         except OSError as error:
@@ -180,7 +185,7 @@ class Journal:
                 raise
 
     def _rotate(self) -> None:
-        """Puts a full file aside."""
+        """Rotates the file if it is full."""
         assert self._path is not None
         with contextlib.suppress(FileNotFoundError):
             if self._path.stat().st_size >= _MAX_SIZE:
@@ -188,15 +193,14 @@ class Journal:
                 self._path.rename(self._path.with_name(f"{self._path.stem}-{newest + 1}{self._path.suffix}"))
 
     def _rotated_files(self) -> list[tuple[int, Path]]:
-        """Full files with their numbers, the youngest first."""
+        """Returns the rotated files with their numbers, newest first."""
         assert self._path is not None
         paths = self._path.parent.glob(f"{self._path.stem}-*{self._path.suffix}")
         numbers = ((path.stem.removeprefix(f"{self._path.stem}-"), path) for path in paths)
         return sorted(((int(text), path) for text, path in numbers if text.isdecimal()), reverse=True)
 
     def tail(self, count: int = 500) -> tuple[JournalEntry, ...]:
-        """The last changes with their last outcome, oldest first; lines that cannot be read are left out. Empty where
-        there is no file."""
+        """Returns the most recent changes with their final outcome, oldest first. Skips lines that cannot be parsed."""
         entries: dict[str | int, JournalEntry] = {}
         for number, entry in enumerate(self._read()):
             if entry is not None:
@@ -218,11 +222,13 @@ class Journal:
 
 @contextlib.contextmanager
 def _write_lock(lock: Path) -> Iterator[bool]:
-    """Waits until no other process writes; ``False`` where that cannot be known, or takes too long. Each line is whole
-    all the same then, since it is one write to the end."""
+    """Acquires the write lock; yields ``False`` if locking is unavailable or times out.
+
+    Lines stay intact even without the lock, because each is a single append.
+    """
     try:
         descriptor = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
-    except OSError:  # the journal itself may be writable all the same
+    except OSError:  # the journal itself may still be writable
         yield False
         return
     try:
@@ -245,17 +251,17 @@ def _write_lock(lock: Path) -> Iterator[bool]:
 
 
 def _add(path: Path, data: bytes) -> None:
-    """Writes one line to the end, whole or not at all."""
+    """Appends one line, completely or not at all."""
     descriptor = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
         # A file that was there before may be readable by others.
         os.fchmod(descriptor, 0o600)
         size = os.fstat(descriptor).st_size
         if size and os.pread(descriptor, 1, size - 1) != b"\n":
-            data = b"\n" + data  # somebody was stopped in the middle of a line
+            data = b"\n" + data  # an earlier writer was interrupted mid-line
         written = 0
         try:
-            while written < len(data):  # a disk that gets full takes a part, and says why at the next try
+            while written < len(data):  # a full disk causes a short write, then an error on the next one
                 written += os.write(descriptor, data[written:])
             os.fsync(descriptor)
         except OSError:
@@ -267,7 +273,7 @@ def _add(path: Path, data: bytes) -> None:
 
 
 def _last_lines(path: Path, limit: int) -> list[bytes]:
-    """The whole lines in the last ``room`` bytes of a file; none where it cannot be read."""
+    """Returns the complete lines in the last ``limit`` bytes of a file; none if it cannot be read."""
     try:
         with path.open("rb") as file:
             size = file.seek(0, os.SEEK_END)

@@ -18,18 +18,18 @@ class OutcomeState(StrEnum):
     """State of a change after it was sent."""
 
     DONE = "done"
-    """The engine took it; whether it converges is watched."""
+    """The engine accepted it; convergence is watched separately."""
     REFUSED = "refused"
-    """The engine did not take it, or not all of it."""
+    """The engine rejected all or part of it."""
     CONFLICT = "conflict"
-    """Somebody else changed the same object meanwhile; nothing was sent over it."""
+    """Someone else changed the same object in the meantime; nothing was overwritten."""
     UNKNOWN = "unknown"
-    """No answer came that settles it; it was looked for and is not sent again."""
+    """There was no conclusive response, even after checking. It is not sent again."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """Answer of the engine to a change, for the form, the journal and the exit code."""
+    """The engine's response to a change, for the form, the journal and the exit code."""
 
     request: Request
     state: OutcomeState
@@ -37,22 +37,22 @@ class Outcome:
     done: tuple[ApiCall, ...] = ()
     """Writes that were made."""
     responses: tuple[Json, ...] = ()
-    """The engine's answer to each of them."""
+    """The engine's response to each of them."""
     error: BackendError | None = None
-    """The engine's refusal, its own words in ``original``."""
+    """The engine's error; its own text is in ``original``."""
     finding: Diagnostic | None = None
-    """The refusal with its flag."""
+    """The error as a diagnostic for a flag."""
     retry: Compiled | None = None
-    """Where somebody else changed the same: both changes in one, ready to be sent when a person has seen it."""
+    """After a conflict: both changes merged, ready to be sent once the user has reviewed it."""
     warnings: tuple[str, ...] = ()
     hint: str = ""
-    """A remedy."""
+    """A suggested fix."""
     output: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Output of the command: join token, unlock key, certificate. Never written down."""
+    """Output of the command: join token, unlock key, certificate. Never stored."""
     lost: tuple[ApiCall, SpecChange | None] | None = None
-    """The write whose answer was lost, and what it replaces, of one that is not known."""
+    """For an unknown outcome: the write whose response was lost, and the spec it replaces."""
     entry: JournalEntry | None = None
-    """Its journal entry, where it was written down."""
+    """Its journal entry, if it was journaled."""
 
     @property
     def ids(self) -> tuple[str, ...]:
@@ -61,6 +61,6 @@ class Outcome:
 
 
 def id_of(response: Json) -> str:
-    """The ID of a new object in the engine's answer, the name of a volume; empty where there is none."""
+    """Returns the ID of a new object in a response, or the name of a volume; empty if there is none."""
     body = response if isinstance(response, dict) else {}
     return str(body.get("ID") or body.get("Id") or body.get("Name") or "")

@@ -31,7 +31,7 @@ class OverwriteCheck:
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
-        """Says what was overwritten; empty if nothing was. The ``final`` check does not rely on the snapshot."""
+        """Describes what was overwritten; empty if nothing was. The ``final`` check does not rely on the snapshot."""
         snapshot = self._snapshot()
         for target in self._targets:
             current = snapshot.services.get(target.id) or snapshot.nodes.get(target.id)
@@ -41,7 +41,7 @@ class OverwriteCheck:
             try:
                 inspected = as_object(await self._engine.call("GET", target.path, timeout=_TIMEOUT))
             except BackendError:
-                continue  # the watch reports a removed object, and an engine that is gone
+                continue  # the watch reports removed objects and unreachable engines
             if lost := overwritten(target, inspected):
                 return f"Somebody else changed {target.name or current.name} meanwhile and overwrote: {listing(lost)}."
         return ""
@@ -60,7 +60,7 @@ def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
 
 
 def _is_lost(change: FieldChange, current: object) -> bool:
-    """Allows for what the engine makes of a spec: it drops zero values and pins images."""
+    """Whether a written value was lost, allowing for the engine dropping zero values and pinning images."""
     if (current or None) == (change.after or None):
         return False
     if change.path[-1] == "ForceUpdate":

@@ -1,4 +1,4 @@
-"""Sends pulls, whose answer tells line by line how far each layer is, and sums that up in words."""
+"""Sends image pulls and summarizes their streamed per-layer progress."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.change.steps import ApiCall, image_segments
 from backends.errors import BackendError
 from backends.state.wording import size
 
-#: Words of the engine behind which a layer is there.
+#: Engine statuses that mean a layer is complete.
 _COMPLETE = frozenset({"Pull complete", "Already exists"})
 
 
@@ -21,12 +21,11 @@ class Layers:
     """The layers of an image that is being pulled."""
 
     loaded: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    """(bytes so far, all bytes) of each that is transferred."""
+    """(bytes so far, total bytes) of each layer that is downloaded."""
     complete: Mapping[str, bool] = field(default_factory=dict)
-    """Whether each is complete."""
 
     def updated(self, event: Json) -> Layers:
-        """The layers after one more line of the engine."""
+        """Returns the state after one more progress event."""
         layer, status = str(nested(event, "id") or ""), str(nested(event, "status") or "")
         if not layer or status.startswith("Pulling from"):
             return self
@@ -39,7 +38,7 @@ class Layers:
 
     @property
     def message(self) -> str:
-        """``34 MiB of 71 MiB, 3 of 7 layers``; empty before the first."""
+        """``34 MiB of 71 MiB, 3 of 7 layers``; empty before the first layer."""
         if not self.complete:
             return ""
         layers = f"{sum(self.complete.values())} of {len(self.complete)} layers"
@@ -48,8 +47,10 @@ class Layers:
 
 
 async def pull(engine: Engine, step: ApiCall, on_progress: Callable[[str], None]) -> Json:
-    """Sends a pull and waits for its end; ``tell`` hears how far it is. Returns ``{"Image": ID}`` where that can be
-    found. The engine gives up where we leave. Raises ``BackendError``."""
+    """Pulls an image and waits for it to finish. Returns ``{"Image": ID}`` if the ID can be determined.
+
+    The engine aborts the pull if the connection closes. Raises ``BackendError``.
+    """
     layers, last_text, name = Layers(), "", ""
     async with engine.progress(step.path, step.headers) as batches:
         async for lines in batches:

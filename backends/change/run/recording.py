@@ -1,4 +1,4 @@
-"""Turns planned changes into the steps of a record: for each write, the commands that make it and take it back."""
+"""Turns planned changes into the steps of a record: for each write, the commands that apply and undo it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """The record of a change that is about to be sent. ``restores`` come last, and reverse as many first parts."""
+    """Returns the record of a change that is about to be sent.
+
+    ``restores`` come last; the Nth reverses the Nth part.
+    """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
         steps += _steps(prepared, number, len(steps))
@@ -46,7 +49,7 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
 
 def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
     request, writes = prepared.plan.request, prepared.compiled.writes
-    # ``service rm a b`` is as good as one command for each name.
+    # ``service rm a b`` is equivalent to one command per name.
     separable = 1 < len(writes) == len(request.subjects) == len(request.arguments)
     separable = separable and verb_of(request).words[0] != "stack"
     for number, write in enumerate(writes):
@@ -129,7 +132,7 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Notes that the write was made, and the ID of what it created, also for the later steps on that object."""
+        """Records a successful write, and the ID of any created object, also in later steps on that object."""
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
         changed = {at: replace(steps[at], state=state) for at in self._previous}
@@ -143,7 +146,7 @@ class WriteRecorder:
         self._operation.update(changed, store=False)
 
     def rejected(self) -> None:
-        """Notes that the write was not made."""
+        """Records that the write was not applied."""
         self._operation.update(self._previous, store=False)
 
 
@@ -151,7 +154,7 @@ _KINDS = ("service", "node", "network", "container", "secret", "config")
 
 
 def _reverse(step: Step) -> str:
-    """The way back from a write by itself."""
+    """Returns the command that undoes a single write, if any."""
     noun = step.collection.removesuffix("s")
     if step.action == "create" and step.name and noun in _KINDS:
         return _line(noun, "rm", step.name)
@@ -163,7 +166,7 @@ def _line(*words: str) -> str:
 
 
 def _stored(request: Request | None) -> str:
-    """A command as it may be stored; empty where it has a secret, or reads standard input."""
+    """Returns a command for storage; empty if it contains a secret or reads standard input."""
     if request is None:
         return ""
     request = replace(request, node="")

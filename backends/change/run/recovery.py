@@ -1,4 +1,4 @@
-"""Finishes or undoes a change that was interrupted: asks the engine how far it got, and plans the rest."""
+"""Finishes or undoes an interrupted change: queries the engine for how far it got, and plans the rest."""
 
 from __future__ import annotations
 
@@ -42,9 +42,9 @@ from backends.state.service_health import rollback_left_open
 from backends.state.wording import listing, plural
 from backends.wire import rfc3339
 
-#: Seconds that a step waits for the rollouts of the steps before it, and between two looks.
+#: Seconds that a step waits for the rollouts of earlier steps, and seconds between polls.
 _ROLLOUT_TIMEOUT, _POLL_INTERVAL = 300.0, 0.5
-#: Seconds that the engine has to tell how far a step got.
+#: Timeout in seconds for querying the state of a step.
 _PROBE_TIMEOUT = 10.0
 #: Seconds after which a create that was sent no longer takes effect; the managers give up after 20.
 _IN_FLIGHT = 30.0
@@ -60,7 +60,7 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCommand:
-    """A command that makes or undoes the steps at these positions."""
+    """A command that applies or undoes the steps at these positions."""
 
     line: str
     step: Step
@@ -73,11 +73,11 @@ class Unfinished:
 
     stored: ChangeRecord
     record: ChangeRecord
-    """With the states that the engine told."""
+    """The record, with step states updated from the engine."""
 
     @property
     def summary(self) -> str:
-        """``2 of 5 steps done; not done: …``."""
+        """``2 of 5 steps done; remaining: …``."""
         steps = self.record.steps
         left = listing([*dict.fromkeys(step.what for step in steps if step.state is not StepState.DONE)], 4)
         unknown = sum(step.state in (StepState.SENT, StepState.UNDOING) for step in steps)
@@ -85,7 +85,7 @@ class Unfinished:
         return f"{count}{f', {unknown} unknown' if unknown else ''}; left: {left}."
 
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
-        """(the commands of one way out, in order; what that way cannot do)."""
+        """Returns (the commands that finish or undo the change, in order; the steps that have no command)."""
         steps = list(enumerate(self.record.steps))
         if undo:
             started = ((at, step) for at, step in reversed(steps) if step.state is not StepState.PENDING)
@@ -97,7 +97,7 @@ class Unfinished:
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
-        """One way out as a request, or the reason why it is closed."""
+        """Returns the request that finishes or undoes the change, or the reason why that is impossible."""
         commands, impossible = self.commands(undo=undo)
         if impossible and not undo:
             return (
@@ -131,7 +131,7 @@ class Unfinished:
 
 
 def _replaced(step: Step) -> bool:
-    """Tells whether the name that a step removes belongs to another volume or image by now."""
+    """Whether the name that a step removes now belongs to a different volume or image."""
     return step.foreign and step.action == "remove" and step.collection in ("volumes", "images")
 
 
@@ -144,8 +144,10 @@ class Recovery(Together):
 
 
 async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path]]:
-    """(interrupted changes of this cluster, records that cannot be read). Removes the records of changes that turn
-    out to be complete, or not begun."""
+    """Returns (interrupted changes of this cluster, unreadable records).
+
+    Removes the records of changes that turn out to be complete or never started.
+    """
     records, unreadable = abandoned(folder_of(changer.journal))
     changes = []
     for record in (record for record in records if record.belongs_to(changer.cluster.snapshot)):
@@ -160,13 +162,13 @@ async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path
 
 
 def discard(changer: Changer, change: Unfinished) -> None:
-    """Forgets a change, and leaves the cluster as it is. Raises ``InUse``."""
+    """Deletes the record of a change without touching the cluster. Raises ``InUse``."""
     with Operation(change.record, folder_of(changer.journal), resumes=change.stored) as operation:
         operation.discard()
 
 
 async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
-    """The object of a step by ID or name; ``None`` where there is none. Raises ``BackendError``."""
+    """Inspects a step's object by ID or name; ``None`` if it does not exist. Raises ``BackendError``."""
     own = step.node in ("", changer.cluster.snapshot.node_id)
     engine = changer.engine if own else await changer.cluster.engine_at(step.node)
     try:
@@ -176,7 +178,7 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """The step with the state that the engine tells; unchanged where it cannot."""
+    """Returns the step with its state updated from the engine, or unchanged if that cannot be determined."""
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
     unidentified = (step.action, step.state) == ("create", StepState.DONE) and not (step.id or step.identity)
@@ -216,7 +218,7 @@ async def _probed(changer: Changer, step: Step) -> Step:
 
 
 def _is_our_creation(step: Step, current: Spec) -> bool:
-    """Tells whether an object is as the step's write described it, and was created when that was sent."""
+    """Whether an object matches the step's write and was created when that write was sent."""
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
     expected = step.reverted if step.state is StepState.UNDOING else step.after
     in_time = created is not None and created <= step.time + _IN_FLIGHT
@@ -224,7 +226,7 @@ def _is_our_creation(step: Step, current: Spec) -> bool:
 
 
 async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryCommand, prepared: Prepared) -> str:
-    """Says how a planned command would destroy somebody else's work; empty where it would not."""
+    """Describes how a planned command would destroy someone else's work; empty if it would not."""
     step, steps = command.step, recovery.unfinished.record.steps
     ours = {steps[at].target for at in command.positions}
     for write in prepared.compiled.writes:
@@ -253,7 +255,7 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
 
 
 def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
-    """Names of the objects that the parts update, and that are not as the interrupted change found or left them."""
+    """Returns the names of the objects to update that someone else has changed since the interruption."""
     names = []
     to_create = {step.target for step in record.steps if step.action == "create" and step.state is not StepState.DONE}
     for target in (target for _, prepared in parts for target in prepared.compiled.targets):
@@ -267,7 +269,7 @@ def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
 
 
 async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
-    """Plans one command for the objects that the change was made to; or says why it cannot be."""
+    """Plans one command against the change's original objects, or returns the reason why it cannot be planned."""
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
     expected = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
@@ -290,8 +292,10 @@ def _in_folder(env: CommandEnvironment, folder: str) -> CommandEnvironment:
 
 
 async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering | tuple[FlagError, ...]:
-    """Plans one way out. Only looks. A later command may be impossible until those before it are done: it is shown,
-    and planned again when its turn comes."""
+    """Plans finishing or undoing a change. Read-only.
+
+    A command that depends on earlier ones may not be plannable yet. It is shown, and planned again when it is reached.
+    """
     commands, _ = recovery.unfinished.commands(undo=recovery.undo)
     planned = [await _plan(changer, recovery, *pair) for pair in zip(commands, recovery.parts, strict=True)]
     parts = tuple(part for part in planned if not isinstance(part, str))
@@ -324,7 +328,7 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
 
 @dataclass(frozen=True, slots=True)
 class Recovering(AllOrNone):
-    """A planned way out. Finishing stops at a failure; undoing goes on, to restore as much as it can."""
+    """A planned recovery. Finishing stops at the first failure; undoing continues, to restore as much as possible."""
 
     planned: tuple[tuple[RecoveryCommand, Part | str], ...]
 
@@ -385,7 +389,7 @@ class Recovering(AllOrNone):
         return failures
 
     async def _wait_for_rollouts(self, operation: Operation, on_progress: ProgressCallback) -> None:
-        """Waits for the rollouts that the interrupted process did not see to their end."""
+        """Waits for the rollouts that the interrupted process left running."""
         clock = self.changer.clock
         end = clock.monotonic() + _ROLLOUT_TIMEOUT
         for step in operation.record.steps:
@@ -402,7 +406,7 @@ class Recovering(AllOrNone):
 
 
 async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
-    """Asks the engine whether it is still replacing the tasks of a service. Raises ``BackendError``."""
+    """Whether the engine is still replacing a service's tasks. Raises ``BackendError``."""
     listed = await changer.engine.list(Kind.SERVICE, {"id": [service_id]})
     service = next((s for s in listed if isinstance(s, Service) and s.id == service_id), None)
     if service is None or service.update is None or service.update.state not in ("updating", "rollback_started"):

@@ -1,4 +1,4 @@
-"""Result of a change in words: past tense, with numbers."""
+"""Formats the result of a change."""
 
 from __future__ import annotations
 
@@ -18,20 +18,20 @@ from backends.state.wording import listing, plural
 
 @dataclass(frozen=True, slots=True)
 class ChangeResult:
-    """Result of a change: the engine's answer, and what was seen afterwards."""
+    """The result of a change: the engine's response and what was observed afterwards."""
 
     ending: Ending
     message: str
-    """For people, without a full stop where it is done: ``webapp1 scaled from 3 to 5 in 4 s``."""
+    """Shown to the user, without a full stop on success: ``webapp1 scaled from 3 to 5 in 4 s``."""
     outcome: Outcome
     seconds: float = 0.0
-    """Until all of it ran."""
+    """Time until convergence."""
     hint: str = ""
-    """A remedy."""
+    """A suggested fix."""
 
     @property
     def text(self) -> str:
-        """The sentence, and what would help: another one, or a part of it."""
+        """The message followed by the hint, which is a sentence or a fragment."""
         if not self.hint:
             return self.message
         between = ". " if self.hint[0].isupper() else "; "
@@ -39,7 +39,7 @@ class ChangeResult:
 
     @property
     def ok(self) -> bool:
-        """True where it has converged, or goes on unwatched."""
+        """True if it has converged, or continues in the background."""
         return self.ending in (Ending.DONE, Ending.ACCEPTED)
 
 
@@ -53,7 +53,7 @@ _BAD = (
 
 
 def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Convergence] = ()) -> ChangeResult:
-    """Sums up the engine's answer and what was seen afterwards."""
+    """Combines the engine's response and the observed convergence into a result."""
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
@@ -103,6 +103,6 @@ def _seconds(seconds: float) -> str:
 
 
 def done_text(compiled: Compiled) -> str:
-    """The outcome behind the names: ``scaled from 3 to 5``."""
+    """Returns the outcome text that follows the names: ``scaled from 3 to 5``."""
     template = verb_of(compiled.request).done
     return template if isinstance(template, str) else template(compiled.request, compiled)

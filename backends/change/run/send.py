@@ -1,4 +1,4 @@
-"""Sends what was compiled. The one door through which this program changes anything."""
+"""Sends compiled requests. Every change that this program makes goes through this module."""
 
 from __future__ import annotations
 
@@ -24,37 +24,37 @@ from backends.quoting import command_line
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.wording import listing
 
-#: A join answers after up to 20 s, a write without quorum after up to 20 s.
+#: A join, or a write without quorum, can take up to 20 s to respond.
 _WRITE_TIMEOUT = 40.0
-#: Tries for a spec whose version moved on by itself.
+#: Attempts for a spec whose version changed without any edit.
 _TRIES = 4
-#: A join that is answered so may still happen by itself.
+#: A join that fails with this error may still complete in the background.
 _JOIN_TIMED_OUT = "Timeout was reached before node joined"
-#: Somebody else removes it at this moment.
+#: Someone else is already removing the object.
 _REMOVAL_IN_PROGRESS = "is already in progress"
 
 
-#: HTTP status of a container that is as it was to become: stopped, or running.
+#: HTTP status for a container that is already stopped or running.
 _NOT_MODIFIED = 304
 _FOUND = "Done. The answer was lost, but the change is there."
 _ALREADY = "Done. It was already so."
 
 
 Pull = Callable[[ApiCall], Awaitable[Json]]
-"""Sends a pull, which is answered line by line."""
+"""Sends a pull, whose response is streamed."""
 
 
 class WriteObserver(Protocol):
-    """Follows the writes of a command. Neither ``accepted`` nor ``rejected`` follows one whose result is unknown."""
+    """Observes the writes of a command. A write with an unknown result gets neither ``accepted`` nor ``rejected``."""
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
         """The write with this index is about to be sent."""
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """It was made."""
+        """The write was applied."""
 
     def rejected(self) -> None:
-        """It was not made."""
+        """The write was not applied."""
 
 
 async def _nothing() -> None:
@@ -73,12 +73,11 @@ async def send(
     pull: Pull | None = None,
     observer: WriteObserver | None = None,
 ) -> Outcome:
-    """Sends the writes of a compiled request, one after the other.
+    """Sends the writes of a compiled request in order.
 
-    ``reconnect`` is the engine's ``connect``, for looking after what was lost on the way. ``entry`` stands in the
-    journal before anything is sent, and again with the outcome, also where we are stopped in the middle of it. What
-    goes wrong is in the outcome; raises ``ReadOnly``, and ``OSError`` where the journal cannot be written: then nothing
-    was sent.
+    ``reconnect`` is the engine's ``connect``, used to check on writes whose response was lost. ``entry`` is journaled
+    before anything is sent and again with the outcome, even on cancellation. Failures are reported in the outcome.
+    Raises ``ReadOnly``, and ``OSError`` if the journal cannot be written; in both cases nothing was sent.
     """
     sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer)
     if not compiled.writes:
@@ -96,14 +95,14 @@ async def send(
         outcome = await sender.send()
         ended = _with_new_objects(entry, outcome).ended(_ending(outcome), outcome.message)
     finally:
-        # Its beginning is there; that it was sent is not made undone by a full disk.
+        # The start is already journaled, and a full disk does not undo the change.
         with contextlib.suppress(OSError):
             journal.append(ended)
     return replace(outcome, entry=ended)
 
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Adds the objects that were created, ``service/ID``, and how one is removed to which the engine gave a name."""
+    """Adds the created objects as ``service/ID``, and the undo command for an object that the engine named."""
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
     created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
     if created and not entry.undo and not nested(steps[0].body, "Name"):
@@ -121,7 +120,7 @@ def _ending(outcome: Outcome) -> Ending:
 
 
 async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock) -> Outcome:
-    """Looks once more for what was not known, now that the engine answers; nothing is sent."""
+    """Checks an unknown outcome again, now that the engine responds. Sends nothing."""
     if outcome.lost is None:
         return outcome
     step, target = outcome.lost
@@ -156,7 +155,6 @@ class _Sender:
         self._errors: list[BackendError] = []
         self._warnings = [*compiled.warnings]
         self._done_message = "Done."
-        """Sentence for a change that is done."""
 
     @property
     def _request(self) -> Request:
@@ -209,7 +207,7 @@ class _Sender:
             self._warnings.append(f"The ID {id} was not written to {path}: {error.strerror}.")
 
     def _with_new_ids(self, step: ApiCall) -> ApiCall:
-        """The step with the IDs of what was created before it."""
+        """Substitutes the IDs of objects created by earlier steps."""
         text, path = json.dumps(step.body), step.path
         for before, response in zip(self._done, self._responses, strict=True):
             if before.id_placeholder:
@@ -218,9 +216,9 @@ class _Sender:
         return replace(step, body=json.loads(text), path=path)
 
     async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
-        """Sends one write; the outcome where nothing further is to be sent."""
+        """Sends one write. Returns an outcome if nothing further should be sent."""
         if step.effects and all(effect.missing for effect in step.effects):
-            self._mark_done(step, None, self._done_message)  # whatever has that name by now was not in the plan
+            self._mark_done(step, None, self._done_message)  # any object with that name was not in the plan
             return None
         for _ in range(_TRIES):
             try:
@@ -259,9 +257,11 @@ class _Sender:
         return await self._engine.call(step.method, step.path, body=step.body, headers=headers, timeout=limit)
 
     def _on_error(self, step: ApiCall, error: BackendError) -> Outcome | None:
-        """A refusal. Several names, and things to remove, are independent of each other: the rest is done all the
-        same."""
-        # A removal by somebody else may hang: that is no success for an object that the user named.
+        """Handles a rejected write.
+
+        Removals and writes to different names are independent, so the rest are still sent.
+        """
+        # Someone else's removal may hang, so it does not count as success for an object that the user named.
         being_removed = _REMOVAL_IN_PROGRESS in error.original and step.parsed.name not in self._request.subjects
         if step.missing_ok and (isinstance(error, NotFound) or being_removed):
             self._mark_done(step, None, self._done_message)
@@ -276,7 +276,10 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """What the engine refused, behind what was done. Where the rest was given up for it, that is named."""
+        """Returns the outcome of a rejection.
+
+        If the remaining writes were abandoned, it lists those that were applied.
+        """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
         message, hint = finding.message, finding.instead
@@ -286,7 +289,7 @@ class _Sender:
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """``2 of 5 done (front, web); then:``, where some is done."""
+        """Returns ``2 of 5 done (front, web); then:`` if any writes were applied."""
         done = [str(nested(one.body, "Name") or one.path) for one in self._done]
         named = f" ({listing(done, 8)})" if names else ""
         return f"{len(done)} of {len(self._compiled.writes)} done{named}; then: " if done else ""
@@ -299,10 +302,12 @@ class _Sender:
     async def _on_version_conflict(
         self, step: ApiCall, target: SpecChange
     ) -> tuple[ApiCall, SpecChange] | Outcome | None:
-        """The object has another version by now. Where its spec is as it was (a rollout moves the version too), the
-        same is sent again; else both changes are put side by side and nothing is sent. ``None`` where it is as it was
-        to become: a manager whose leader went away sends the change once more to the next one, which refuses what the
-        first has done."""
+        """Handles a write whose object has a newer version.
+
+        If the spec is unchanged (a rollout also bumps the version), returns the write to retry. Otherwise returns a
+        conflict with both changes merged. Returns ``None`` if the spec is already the desired one: a manager that lost
+        its leader resends the change to the next leader, which rejects what the first already applied.
+        """
         try:
             response = await self._engine.call("GET", target.path)
         except BackendError as error:
@@ -318,7 +323,7 @@ class _Sender:
         renewed = replace(
             target, version=version, before=as_object(theirs), after=merged, previous=current.get("PreviousSpec")
         )
-        if as_object(target.before) == as_object(theirs):  # a rollout moves the version too
+        if as_object(target.before) == as_object(theirs):  # a rollout also bumps the version
             return fresh, renewed
         message = f"{target.name or target.kind} was changed by somebody else meanwhile."
         if len(self._compiled.writes) > 1:
@@ -335,7 +340,10 @@ class _Sender:
     async def _on_lost_response(
         self, step: ApiCall, target: SpecChange | None, error: BackendError, reason: str
     ) -> Outcome | None:
-        """The outcome where it was not found done; what follows is sent only behind what is known to be done."""
+        """Checks a write whose response was lost.
+
+        Returns an outcome, which stops later writes, unless it was applied.
+        """
         result = await settle(self._request, step, target, self._engine, self._reconnect, self._clock)
         if result is WriteResult.DONE:
             self._mark_done(step, await recover_response(step, self._engine), _FOUND)

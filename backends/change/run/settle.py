@@ -1,4 +1,4 @@
-"""Lost answers: looks for the effect of a write instead of sending it twice."""
+"""Handles lost responses by checking for a write's effect instead of sending it twice."""
 
 from __future__ import annotations
 
@@ -17,30 +17,30 @@ from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, BadResponse, Disconnected, NotFound, TimedOut
 from backends.state.feed.clock import Clock
 
-#: Waits between looks, in seconds: about half a minute in all.
+#: Seconds between polls; about half a minute in total.
 _POLL_DELAYS = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0)
-#: Seconds after which nothing more is looked at where each look hangs, too.
+#: Overall timeout in seconds, in case the polls hang too.
 _TIMEOUT = 35.0
 Reconnect = Callable[[], Awaitable[None]]
 
-#: A manager that ceases to lead gives up waiting for its proposals and says so; they are still in its log, and the next
-#: leader may commit them (swarmkit, ``raft.Node.processInternalRaftRequest`` and ``Run``). It says the same where it
-#: proposed nothing. ``raft: stopped`` is a manager that was stopped while it proposed.
+#: A manager that loses leadership stops waiting for its proposals and reports this error. They are still in its log,
+#: and the next leader may commit them (swarmkit, ``raft.Node.processInternalRaftRequest`` and ``Run``). It reports the
+#: same if it proposed nothing. ``raft: stopped`` means that a manager was stopped while proposing.
 _LEADERLESS = re.compile(r"node lost leader status|raft: stopped\b")
-#: The engine gave up after its 20 s, or the manager that it passed the change on to went away meanwhile. Not among them
-#: is "The swarm does not have a leader": that is said before anything is passed on (``raft.Node.LeaderConn``).
+#: The engine timed out after 20 s, or the manager that it forwarded the change to went away. This excludes "The swarm
+#: does not have a leader", which is reported before anything is forwarded (``raft.Node.LeaderConn``).
 _GIVEN_UP = re.compile(
     r"context deadline exceeded|context canceled|transport is closing|connection error"
     r"|code = (?:Canceled|DeadlineExceeded|Aborted|Unavailable)\b"
 )
-#: Here the engine answers of itself, and has put everything back where it answers with an error.
+#: The engine handles these actions locally, and has rolled everything back if it returns an error.
 _LOCAL_ACTIONS = ("init", "join", "leave", "unlock")
-#: HTTP statuses of a proxy that passed the request on and got no answer.
+#: HTTP statuses of a proxy that forwarded the request and got no response.
 _PROXIES = (502, 504)
 
 
 def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
-    """Explains an answer after which a write may still be made; empty where it is not made."""
+    """Explains an error after which the write may still take effect; empty if it definitely failed."""
     if isinstance(error, Disconnected | TimedOut | BadResponse):
         return str(error)
     if isinstance(error, ApiError) and error.status in _PROXIES:
@@ -55,7 +55,7 @@ def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
 async def settle(
     request: Request, step: ApiCall, target: SpecChange | None, engine: Lookup, reconnect: Reconnect, clock: Clock
 ) -> WriteResult:
-    """Looks for the effect of a write until it is seen, or for half a minute."""
+    """Polls for the effect of a write until it is seen, for up to half a minute."""
     probe, result = verb_of(request).probe, WriteResult.UNSURE
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_TIMEOUT):
@@ -72,7 +72,7 @@ async def settle(
 
 
 async def service_exists(step: ApiCall, engine: Lookup) -> bool:
-    """Tells whether the service to create exists just as requested."""
+    """Whether the service to be created already exists exactly as requested."""
     body = as_object(step.body)
     name = str(body.get("Name", ""))
     if step.path != "/services/create" or not name:
@@ -84,7 +84,7 @@ async def service_exists(step: ApiCall, engine: Lookup) -> bool:
 
 
 async def recover_response(step: ApiCall, engine: Lookup) -> Json:
-    """Stands in for the lost answer to a write: the ID of a new service, secret or config."""
+    """Reconstructs the lost response to a write: the ID of a new service, secret or config."""
     name = step.body.get("Name") if isinstance(step.body, dict) else None
     if step.path not in ("/services/create", "/secrets/create", "/configs/create") or not isinstance(name, str):
         return None
@@ -96,7 +96,7 @@ async def recover_response(step: ApiCall, engine: Lookup) -> Json:
 
 
 async def _probe(step: ApiCall, target: SpecChange | None, engine: Lookup) -> WriteResult:
-    """Looks for what a write creates, replaces or removes."""
+    """Checks the object that a write creates, replaces or removes."""
     collection, action = step.parsed.collection, step.parsed.action
     if action == "remove":
         return WriteResult.DONE if await _inspect(collection, step.parsed.name, engine) is None else WriteResult.NOT_YET
@@ -137,7 +137,7 @@ async def _service(name: str, body: dict[str, Any], engine: Lookup) -> WriteResu
 async def _replaced(target: SpecChange, desired: Json, engine: Lookup) -> WriteResult:
     inspected = as_object(await engine.call("GET", target.path))
     spec = inspected.get("Spec")
-    # A rollout, or a node that goes, moves the version as well.
+    # A rollout, or a node going down, also bumps the version.
     if nested(inspected, "Version", "Index") == target.version or spec == target.before != desired:
         return WriteResult.NOT_YET
     return WriteResult.DONE if spec == desired else WriteResult.UNSURE

@@ -1,4 +1,4 @@
-"""What SIGHUP and SIGTERM wait for: the changes of several steps that this process is making. Quick to import."""
+"""Tracks the running multi-step changes that SIGHUP and SIGTERM wait for. Fast to import."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ import asyncio
 from dataclasses import dataclass, field
 from pathlib import Path
 
-#: The folder of their records, beside the journal.
+#: Directory of their records, next to the journal.
 FOLDER = "unfinished"
-#: Seconds after a signal for which steps still wait for their rollouts, and after which the process ends in any case.
+#: Seconds after a signal until steps stop waiting for rollouts, and until the process exits regardless.
 HURRY_AFTER, LIMIT = 30.0, 60.0
 
 
 @dataclass(eq=False, slots=True)
 class Running:
-    """A change of several steps that is being made."""
+    """A multi-step change in progress."""
 
     title: str
     hurry: asyncio.Event = field(default_factory=asyncio.Event)
@@ -22,14 +22,14 @@ class Running:
     finished: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when nothing is left to send."""
     signalled: bool = False
-    """Nobody will see how it ends."""
+    """True after a signal: the user will not see the result."""
 
 
 running: set[Running] = set()
 
 
 def has_records(state: Path) -> bool:
-    """Tells whether a state folder has the record of any change that has not ended."""
+    """Whether a state directory contains the record of an unfinished change."""
     try:
         return any(path.suffix == ".json" for path in (state / FOLDER).iterdir())
     except OSError:

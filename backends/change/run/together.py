@@ -1,4 +1,4 @@
-"""Makes changes of which all are made or none: undoes what was made where one fails."""
+"""Applies all-or-nothing changes: if one part fails, the earlier parts are undone."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from backends.model import Key, Kind, Snapshot
 from backends.state.wording import listing
 
 Part = tuple[Changer, Prepared]
-#: Seconds that an engine has to forget a network which the swarm has removed, and between looks.
+#: Seconds to wait for an engine to drop a network that the swarm has removed, and seconds between polls.
 _REMOVAL_TIMEOUT, _POLL_INTERVAL = 15.0, 0.25
 
 
@@ -40,15 +40,16 @@ class AllOrNone(Batch):
     """Plans and sends what can only be planned later."""
 
     async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
-        """Makes them all, or undoes those that were made; says what was undone and what was not. ``taken`` hears of
-        each change that the engine took, and what is watched from then on. Raises as ``Changer.apply`` does while
-        nothing is sent."""
+        """Applies all parts, or undoes those that were applied and reports what could not be undone.
+
+        Raises as ``Changer.apply`` does, as long as nothing has been sent.
+        """
         request = self.whole.plan.request
         assert isinstance(request, Together)
         self.changer.require_writable()
         parts = [prepared for _, prepared in self.parts]
         with self.changer.operation(self.whole.plan.title, parts, request.last) as operation:
-            operation.keep = True  # what could be neither made nor undone
+            operation.keep = True  # in case it can be neither finished nor undone
             return await self._execute(request, operation, on_progress, on_accepted)
 
     async def _execute(
@@ -68,7 +69,7 @@ class AllOrNone(Batch):
             report_step = with_step_prefix(on_progress, number, len(steps))
             report_step(_what(prepared))
             try:
-                # Another node's engine may stay away for good: what it has made is undone when it can be.
+                # Another node's engine may never come back, so its change is undone when possible.
                 result = await apply_part(
                     changer, prepared, report_step, on_accepted, waits=changer.node_engine is None
                 )
@@ -103,13 +104,13 @@ class AllOrNone(Batch):
     async def _undo(
         self, applied: Sequence[tuple[Prepared, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Takes back what was made, the last first, and says how that went."""
+        """Undoes the applied parts in reverse order, and returns a report."""
         undone, left = [], []
         for prepared, tracker in reversed(applied):
             inverse = prepared.plan.undo.request
             if inverse is None:
                 continue
-            if isinstance(inverse, NetworkRemove):  # it may never have been made
+            if isinstance(inverse, NetworkRemove):  # it may never have been created
                 inverse = replace(inverse, options=OptionSet.of(NetworkRemove.flags, {"force": ["true"]}))
             on_progress(f"undoing {_what(prepared)}")
             reason = ""
@@ -133,7 +134,7 @@ class AllOrNone(Batch):
     async def _restore_ports(
         self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Ends the pauses side by side; says which could not be ended."""
+        """Reverses the pauses concurrently, and reports those that failed."""
         planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in planned if isinstance(why, str)]
         parts = [(request, part) for request, part in planned if not isinstance(part, str)]
@@ -142,7 +143,7 @@ class AllOrNone(Batch):
         return " ".join(f"{why.rstrip('.')}; {render(request)} puts its ports back." for request, why in bad)
 
     async def _planned(self, request: Request, tracker: Tracker) -> Part | str:
-        """Plans a change as soon as the managers answer; says why it cannot be made."""
+        """Plans a change once the managers respond, or returns the reason why it cannot be planned."""
         await self.changer.wait_until_available()
         try:
             node_changer = await self.changer.for_request(request)
@@ -159,7 +160,7 @@ class AllOrNone(Batch):
 async def prepare_together(
     changer: Changer, request: Together, *, expected: Collection[Key]
 ) -> AllOrNone | tuple[FlagError, ...]:
-    """Plans them all and tells them as one. Only looks. Raises as ``prepare_all`` does."""
+    """Plans all parts and describes them as one change. Read-only. Raises as ``prepare_all`` does."""
     batch = await prepare_all(changer, request.parts, expected=expected, in_order=True)
     if not isinstance(batch, Batch):
         return batch
@@ -187,8 +188,10 @@ async def prepare_together(
 async def apply_concurrently(
     parts: Sequence[Part], on_progress: ProgressCallback, on_accepted: AcceptedCallback, *, keep_going: bool
 ) -> Sequence[ChangeResult]:
-    """Sends them one after the other, and then waits for all. A refusal ends that, unless ``to_the_end``. Raises
-    ``OSError`` where the journal cannot be written and nothing was sent."""
+    """Sends the parts in sequence, then waits for all of them. Stops at a rejection unless ``keep_going`` is set.
+
+    Raises ``OSError`` if the journal cannot be written and nothing was sent.
+    """
     outcomes: list[Outcome] = []
     goals: list[tuple[Goal, ...]] = []
     for changer, prepared in parts:
@@ -221,8 +224,10 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Tells whether a service has no task from before its pause. New ones need not run: it may have been broken before.
-    Tasks of nodes that are down do not count."""
+    """Whether all of a service's tasks from before its pause have stopped.
+
+    New tasks need not run, since the service may already have been broken. Tasks on nodes that are down are ignored.
+    """
     if result.ending is Ending.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok
     old = {task.id for task in prepared.snapshot.tasks.values()}
@@ -233,7 +238,7 @@ def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
 
 
 async def wait_for_network_removal(changer: Changer, prepared: Prepared) -> None:
-    """Waits until an engine has forgotten a network that was removed: before, it makes none of that name."""
+    """Waits until an engine has dropped a removed network. Until then it cannot create another with that name."""
     if not isinstance(prepared.plan.request, NetworkRemove):
         return
     clock = changer.clock

@@ -1,7 +1,7 @@
-"""Records of changes of several steps, so that one that was interrupted can be finished or undone later.
+"""Records of multi-step changes, so that an interrupted one can be finished or undone later.
 
-A record is a file that only the user can read. It has commands as the journal has them, without secrets, and never a
-request body. The process that makes the change holds a lock beside it, which the kernel releases when that dies.
+A record is an owner-only file. Like the journal, it holds commands without secrets and never a request body. The
+process that applies the change holds a lock file next to it, which the kernel releases if the process dies.
 """
 
 from __future__ import annotations
@@ -27,8 +27,6 @@ FORMAT = 1
 
 
 class StepState(StrEnum):
-    """How far a step is."""
-
     PENDING = "pending"
     SENT = "sent"
     """Only the engine knows whether it was done."""
@@ -46,12 +44,12 @@ class Step:
     what: str
     """``update service web``."""
     line: str
-    """The command that makes it, and the later steps of its ``group``; empty where none can be stored."""
+    """The command that applies it and the later steps of its ``group``; empty if it cannot be stored."""
     group: int
     undo: str = ""
-    """The command that takes it back; empty where there is none."""
+    """The command that undoes it, if any."""
     node: str = ""
-    """ID of the node whose engine does it; empty is any manager."""
+    """ID of the node whose engine applies it; empty means any manager."""
     action: str = ""
     """``create``, ``remove``, ``update``, ``stop`` and so on."""
     collection: str = ""
@@ -60,7 +58,7 @@ class Step:
     id: str = ""
     """ID of its object, once that is known."""
     identity: str = ""
-    """Stands for the ID of a volume or an image name."""
+    """Substitute ID of a volume or an image name."""
     before: str = ""
     """Digest of the spec that an update replaces."""
     planned: str = ""
@@ -72,20 +70,20 @@ class Step:
     time: float = 0.0
     """When it, or its undo, was last sent, in seconds since the epoch."""
     foreign: bool = False
-    """Its object was found neither as it was before nor as this step leaves it."""
+    """True if its object matches neither the state before this step nor the state after it."""
     parallel: bool = False
     """It is sent together with its neighbours of the same kind."""
     state: StepState = StepState.PENDING
 
     @property
     def target(self) -> tuple[str, str]:
-        """Its object, as exactly as that is known."""
+        """Its object, identified as precisely as possible."""
         return self.collection, self.identity or self.id or self.name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeRecord:
-    """A change of several steps."""
+    """A multi-step change."""
 
     format: int = FORMAT
     id: str
@@ -99,13 +97,13 @@ class ChangeRecord:
     steps: tuple[Step, ...]
 
     def belongs_to(self, snapshot: Snapshot) -> bool:
-        """Tells whether it was made in the swarm, or on the plain engine, of ``known``."""
+        """Whether the change was made in the snapshot's swarm or standalone engine."""
         swarm, engine = cluster_ids(snapshot)
         return self.swarm == swarm if self.swarm else bool(engine) and self.engine == engine
 
     @property
     def half_done(self) -> bool:
-        """False where all steps are done, or none."""
+        """False if all steps or no steps are done."""
         return {step.state for step in self.steps} not in ({StepState.DONE}, {StepState.PENDING})
 
 
@@ -115,7 +113,7 @@ def folder_of(journal: Journal) -> Path | None:
 
 
 def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
-    """(records that no live process works on, oldest first; files that this version cannot read)."""
+    """Returns (records that no running process owns, oldest first; files that this version cannot read)."""
     records, unreadable = [], []
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
         try:
@@ -159,14 +157,15 @@ def _remove(path: Path) -> None:
 
 
 class InUse(Exception):
-    """Another process works on a record, or has done so since it was read."""
+    """Another process is using a record, or has changed it since it was read."""
 
 
 class Operation:
-    """Keeps the record of a change while this process makes it, as a context manager.
+    """Context manager that maintains the record of a change while this process applies it.
 
-    The record stays where the change is left half done and nobody was told. A record that cannot be written does not
-    stop the change: the journal, in the same folder, asks about that."""
+    The record is kept if the change is left half done without the user being told. A failure to write the record does
+    not stop the change: the journal is in the same directory and prompts about that.
+    """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
         """``resumes`` is the stored record that it takes over; entering raises ``InUse`` where that is not possible."""
@@ -176,7 +175,7 @@ class Operation:
         self._descriptor: int | None = None
         self.running = Running(record.title)
         self.keep = self.resumed
-        """Keeps the record of a half-done change, although that came to an end."""
+        """True to keep the record of a half-done change even after a normal exit."""
 
     def __enter__(self) -> Self:
         if self._path is not None:
@@ -212,11 +211,11 @@ class Operation:
             self._descriptor = None
 
     def part(self, number: int, *, undoes: bool = False) -> Tracker:
-        """The tracker for the command that makes a part, or undoes it."""
+        """Returns the tracker for the command that applies or undoes a part."""
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
-        """Replaces steps by their position. Without ``store``, the file follows with the next update."""
+        """Replaces steps by position. Without ``store``, the file is written at the next update."""
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
         if not store:
@@ -238,7 +237,7 @@ class Tracker:
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Records the outcome. About a write that got no response, the engine is asked later."""
+        """Records the outcome. A write without a response is checked against the engine later."""
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()
         state, steps = StepState.PENDING if self.undoes else StepState.DONE, self.operation.record.steps

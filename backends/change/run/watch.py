@@ -1,4 +1,4 @@
-"""Watches a change until it has come to an end: driven by what the cluster hears, not by asking again and again."""
+"""Watches a change until it ends, driven by cluster updates instead of polling."""
 
 from __future__ import annotations
 
@@ -27,13 +27,15 @@ Goal = Watch | NodeWatch
 
 
 def is_watched(request: Request) -> bool:
-    """Tells whether a change is watched after the engine has taken it: not with ``-d``."""
+    """Whether a change is watched after the engine accepts it. ``-d`` turns that off."""
     return verb_of(request).is_watched(request)
 
 
 def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goal, ...]:
-    """Goals to watch after a change was sent; ``before`` is a snapshot from before it, in which the tasks of
-    the services that it changes are listed."""
+    """Returns the goals to watch after a change was sent.
+
+    ``before`` is a snapshot from before the change that lists the tasks of the affected services.
+    """
     if outcome.state is not OutcomeState.DONE:
         return ()
     goals: list[Goal] = [
@@ -41,7 +43,7 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
         for step, response in zip(outcome.done, outcome.responses, strict=False)
         if step.path == "/services/create"
     ]
-    # A write is repeated with a later version if its object has moved on since the plan.
+    # A write is retried with a newer version if its object's version changed since the plan.
     versions = {step.parsed.name: int(step.parsed.params.get("version", 0)) for step in outcome.done}
     for planned in compiled.targets:
         target = replace(planned, version=versions.get(planned.id, planned.version))
@@ -83,28 +85,31 @@ def _node(target: SpecChange) -> NodeWatch:
     was, now = as_object(target.before), as_object(target.after)
     role = str(now.get("Role", "")) if now.get("Role") != was.get("Role") else ""
     drained = now.get("Availability") == "drain" and was.get("Availability") != "drain"
-    # A spec that is as it was gets no new version.
+    # An unchanged spec gets no new version.
     version = target.version if was != now else -1
     return NodeWatch(target.id, target.name, version, drained, role)
 
 
 #: Seconds to wait for the error of the task that ended a rollout.
 _REASON_TIMEOUT = 8.0
-#: Seconds that a task may find no node before that counts as a failure.
+#: Seconds that a task may stay unschedulable before that counts as a failure.
 _PENDING_TIMEOUT = 15.0
-#: Seconds of silence after which the state of the change is unknown.
+#: Seconds without a connection after which the state of the change is unknown.
 _DISCONNECT_TIMEOUT = 60.0
-#: Seconds between two looks for a newer listing; one that changes nothing is not announced.
+#: Seconds between checks for a newer listing; a listing that changes nothing triggers no notification.
 _RECHECK_INTERVAL = 0.1
 _UNKNOWN = "Its progress is unknown: "
-#: Services that are named in a line of progress.
+#: Maximum number of services named in a progress line.
 _MAX_NAMED = 4
 _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DENIED})
 
 
 class _Freshness:
-    """Tells whether snapshots are recent enough to end the watch of a goal. Objects and tasks are listed separately,
-    and either listing may be older than the write. Only the snapshots' own times are compared."""
+    """Checks whether snapshots are recent enough to end the watch of a goal.
+
+    Objects and tasks are listed separately, and either listing may predate the write. Only the snapshots' own times are
+    compared.
+    """
 
     def __init__(self, goal: Goal) -> None:
         self._goal = goal
@@ -117,7 +122,7 @@ class _Freshness:
         """Times of the listings that lacked the object."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Says what has to be read anew; empty if nothing has. Call it with every snapshot."""
+        """Describes the data that is still outdated; empty if there is none. Call it with every snapshot."""
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
         listed = snapshot.listed.get(key.kind, 0.0)
@@ -141,14 +146,14 @@ class _Freshness:
 
 
 class ChangeWatcher:
-    """Judges one change again and again, and remembers since when all of it has been running."""
+    """Evaluates one change against successive snapshots, tracking how long all its tasks have been running."""
 
     def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
-        """``patient`` waits for ever for an engine that does not answer, and for a node that takes a task."""
+        """``wait_forever`` disables the timeouts for an unresponsive engine and for unschedulable tasks."""
         self.target, self._clock, self._wait_forever = target, clock, wait_forever
         self._started = clock.monotonic()
         self._since: dict[str, float] = {}
-        """Since when something has been so: ``seen``, ``full``, ``stopped``, ``waits``, ``silent``."""
+        """Start time of each condition: ``seen``, ``full``, ``stopped``, ``waits``, ``silent``."""
         self._ended: Convergence | None = None
         self._freshness = _Freshness(target)
         self._live = frozenset[str]()
@@ -160,7 +165,7 @@ class ChangeWatcher:
         return self._clock.monotonic() - self._started
 
     def evaluate(self, snapshot: Snapshot) -> Convergence:
-        """Judges a snapshot; a final result stays."""
+        """Evaluates a snapshot. A final result never changes."""
         if self._ended is not None:
             return self._ended
         now = self._clock.monotonic()
@@ -202,22 +207,24 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, message=awaited, wait=_RECHECK_INTERVAL)
 
     def _duration(self, condition: str, holds: bool, now: float) -> float:
-        """For how many seconds something has been so."""
+        """Returns for how many seconds a condition has held."""
         if not holds:
             self._since.pop(condition, None)
             return 0.0
         return now - self._since.setdefault(condition, now)
 
     def _with_reason(self, status: Convergence, now: float) -> Convergence:
-        """A rollout that stopped is told with its task's error, which comes a moment after the service's own state:
-        services send events, tasks are listed."""
+        """Delays reporting a stopped rollout until its task's error is known.
+
+        The error arrives after the service's state, because services send events whereas tasks are polled.
+        """
         if status.failures or status.progress not in (ConvergenceState.PAUSED, ConvergenceState.ROLLED_BACK):
             return status
         left = _REASON_TIMEOUT - self._duration("stopped", True, now)
         return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
     def _without_node(self, status: Convergence, now: float) -> Convergence:
-        """A task that finds no node for long is a failure: the swarm itself would wait for ever."""
+        """Reports a task that stays unschedulable as a failure; the swarm itself would wait forever."""
         waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
         if not waits or self._wait_forever:
@@ -227,7 +234,7 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Keeps stale news from ending the watch; after long silence the state is unknown."""
+        """Prevents stale data from ending the watch. After a long disconnection the state is unknown."""
         lost = snapshot.link.state in _DISCONNECTED
         left = _DISCONNECT_TIMEOUT - self._duration("silent", lost, now)
         if not lost:
@@ -240,7 +247,7 @@ class ChangeWatcher:
 
 
 def _retry_hint(name: str, progress: ConvergenceState) -> str:
-    """What helps a failing service that a deploy did not write."""
+    """Returns the hint for a failing service that a deploy left unchanged."""
     retry = (
         f"It is as the file says, so it was not written: {command_line('docker service update --force', name)} retries"
     )
@@ -258,9 +265,11 @@ async def watch_all(
     wait_forever: bool = False,
     until: asyncio.Event | None = None,
 ) -> AsyncGenerator[tuple[Convergence, ...], None]:
-    """Standings of all targets as they change, the last ones final: each ended, or still working when ``limit``
-    seconds have passed, or ``until`` is set. Leaving the iterator leaves the change running. The caller says with
-    ``Cluster.watch`` what it needs (``wanted``)."""
+    """Yields the status of all targets whenever it changes.
+
+    Ends when all targets have ended, after ``limit`` seconds, or when ``until`` is set. Closing the iterator does not
+    stop the change. The caller must register ``interest_for(targets)`` with ``Cluster.watch``.
+    """
     clock = clock or SystemClock()
     updated, until = asyncio.Event(), until or asyncio.Event()
 
@@ -287,7 +296,10 @@ async def watch_all(
 
 
 def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> str:
-    """How it stands, in a line; empty where all has ended. Of several services only numbers, and the last error."""
+    """Returns a one-line progress summary; empty once all have ended.
+
+    Several services get counts and the last error.
+    """
     working = [(target, one) for target, one in zip(targets, statuses, strict=True) if not one.progress.ended]
     unknown = any(one.message.startswith(_UNKNOWN) for _, one in working)
     if len(targets) < 2 or not working or unknown or any(isinstance(target, NodeWatch) for target in targets):
@@ -312,7 +324,7 @@ def interest_for(targets: Sequence[Goal]) -> Interest:
 
 
 async def _pause(events: Sequence[asyncio.Event], clock: Clock, wait: float | None, left: float | None) -> None:
-    """Waits for a change, or for the moment when what is there may be judged otherwise."""
+    """Waits for an event, or until a timeout may change the result."""
     times = [seconds for seconds in (wait, left) if seconds is not None]
     tasks: list[asyncio.Future[Any]] = [asyncio.ensure_future(event.wait()) for event in events]
     tasks += [asyncio.ensure_future(clock.sleep(max(0.05, min(times))))] if times else []

@@ -1,7 +1,7 @@
-"""The values that differ between two specs of a service, in words, and what each does to running tasks.
+"""Diffs two specs of a service, describing each change and its effect on running tasks.
 
-Effects are those of swarmkit (``manager/orchestrator/task.go``, ``IsTaskDirty``): a task is replaced where its task
-template or its endpoint spec differs; where only the placement differs, those stay whose node still fits.
+Effects follow swarmkit (``manager/orchestrator/task.go``, ``IsTaskDirty``): a task is replaced if its task template or
+endpoint spec differs. If only the placement differs, tasks whose node still qualifies keep running.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def _target(value: Any) -> str:
     return str(value.get("Target", ""))
 
 
-#: Lists of which each member has a key; the order of the others counts.
+#: Lists whose members are identified by a key; all other lists are compared in order.
 _KEYED: Mapping[Path, Callable[[Any], str]] = {
     (*CONTAINER, "Env"): lambda value: str(value).partition("=")[0],
     (*CONTAINER, "Mounts"): _target,
@@ -56,7 +56,9 @@ _KEYED: Mapping[Path, Callable[[Any], str]] = {
 
 
 def keyed(path: Path, values: Any) -> dict[str, Any] | None:
-    """A keyed list as a map in its order; ``None`` where it is no keyed list, or keys repeat or are missing."""
+    """Converts a keyed list to an ordered dict; ``None`` if it is not a keyed list or its keys are repeated or
+    missing.
+    """
     key = _KEYED.get(path)
     if key is None or not isinstance(values, list):
         return None
@@ -68,7 +70,7 @@ def keyed(path: Path, values: Any) -> dict[str, Any] | None:
 
 
 def fields(spec: Spec) -> dict[Path, Any]:
-    """Every value of a spec by its path, members of keyed lists by their key. Empty objects and lists do not count."""
+    """Flattens a spec to values by path, with members of keyed lists by key. Omits empty objects and lists."""
     return dict(_fields(spec, ()))
 
 
@@ -85,7 +87,7 @@ def _fields(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
             yield (*path, key), member
 
 
-#: Effects of changes on running tasks, by the beginning of the path; the first that fits decides.
+#: Effects of changes on running tasks, by path prefix; the first match wins.
 _EFFECTS: tuple[tuple[Path, Effect], ...] = (
     (("TaskTemplate", "Placement"), Effect.MOVES),
     (("TaskTemplate",), Effect.RESTARTS),
@@ -101,15 +103,15 @@ class FieldChange:
 
     path: Path
     before: Any
-    """``None`` where it is new."""
+    """``None`` if the value is added."""
     after: Any
-    """``None`` where it goes."""
+    """``None`` if the value is removed."""
     entrypoints: Sequence[str] = field(default=(), compare=False, repr=False)
-    """The commands of both specs, by which passwords among the arguments are recognized."""
+    """The entrypoints of both specs, used to recognize passwords in the arguments."""
 
     @property
     def effect(self) -> Effect:
-        """Its effect on running tasks."""
+        """The effect on running tasks."""
         return next(effect for prefix, effect in _EFFECTS if self.path[: len(prefix)] == prefix)
 
     def label(self, networks: Mapping[str, str] | None = None) -> str:
@@ -118,12 +120,12 @@ class FieldChange:
 
     @property
     def values(self) -> tuple[str, str]:
-        """Both values for people, secrets included; empty where there is none."""
+        """Both values formatted for display, secrets included; empty if absent."""
         return _format_value(self.path, self.before), _format_value(self.path, self.after)
 
 
 def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
-    """Compares two specs. The order is that of their values."""
+    """Compares two specs. Changes are returned in field order."""
     old, new = fields(before), fields(after)
     paths = dict.fromkeys((*old, *new))
     entrypoints = [word for spec in (old, new) for word in spec.get((*CONTAINER, "Command"), ())]
@@ -133,12 +135,12 @@ def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
 
 
 def strongest_effect(field_changes: Iterable[FieldChange]) -> Effect:
-    """The strongest effect of several changes: where anything restarts tasks, a changed placement does so too."""
+    """Returns the strongest effect among several changes; a restart outranks a placement change."""
     effects = {change.effect for change in field_changes}
     return next((e for e in (Effect.RESTARTS, Effect.MOVES) if e in effects), Effect.NONE)
 
 
-#: Nouns of paths; the longest that fits counts, and the rest of the path follows.
+#: Labels by path prefix; the longest match wins, and the rest of the path is appended.
 _LABELS: Mapping[Path, str] = {
     ("Name",): "name",
     ("Labels",): "label",
@@ -190,8 +192,7 @@ _LABELS: Mapping[Path, str] = {
 
 
 def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
-    """A path for people: ``env LOG_LEVEL``, ``port 8080/tcp``, ``update delay``. ``networks`` has network names by
-    ID."""
+    """Formats a path for display: ``env LOG_LEVEL``, ``port 8080/tcp``. ``networks`` maps IDs to network names."""
     for length in range(len(path), 0, -1):
         noun = _LABELS.get(path[:length])
         if noun is not None:
@@ -210,21 +211,21 @@ def _spaced(name: str) -> str:
     return text if text.isupper() else text[:1].lower() + text[1:]
 
 
-#: Characters from which a changed value is cut down to the part that differs.
+#: Changed values longer than this are trimmed to the part that differs.
 _LONG_VALUE = 60
 #: An image, and the platforms that come with it.
 IMAGE, PLATFORMS = (*CONTAINER, "Image"), ("TaskTemplate", "Placement", "Platforms")
-#: Values that only follow from others; a restart counts up.
+#: Values derived from others, and the forced-restart counter.
 _DERIVED = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
 
 
 def changed_values(field_changes: Iterable[FieldChange], networks: Mapping[str, str]) -> tuple[ChangedValue, ...]:
-    """Changes in words, without secrets and without values that only follow from others."""
+    """Describes changes, with secrets redacted and derived values omitted."""
     return tuple(_changed_value(change, networks) for change in field_changes if change.path[:3] not in _DERIVED)
 
 
 def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
-    """Lists of the task template that keep their members and change their order, for which tasks restart too."""
+    """Returns the task template's lists that only change order, which also restarts tasks."""
     rows = []
     for path in _KEYED:
         old, new = (keyed(path, nested(spec, *path)) or {} for spec in (before, after))
@@ -237,7 +238,7 @@ def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
 def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedValue:
     label, (old, new) = change.label(networks), _format_pair(change)
     if old == new and HIDDEN not in old and None not in (change.before, change.after):
-        old, new = map(redacted_text, change.values)  # the difference is in a detail that is usually left out
+        old, new = map(redacted_text, change.values)  # the difference is in a detail that is normally omitted
     if change.before is None:
         message = f"{label} is added" + (f": {new}." if new and not label.endswith(f" {new}") else ".")
     elif change.after is None:
@@ -252,7 +253,7 @@ def _format_pair(change: FieldChange) -> tuple[str, str]:
     values, path = (change.before, change.after), change.path
     if path[-1] == "Image":
         old, new = (str(value or "") for value in values)
-        # Digests only where nothing else differs.
+        # Show digests only if nothing else differs.
         show = short_image if short_image(old) != short_image(new) else _with_digest
         return show(old), show(new)
     if "Networks" in path:
@@ -280,12 +281,12 @@ def _attached(value: Any) -> str:
 
 
 def _format_file(value: Any) -> str:
-    """The file of a secret or config in the container; its name and path are in the path of the value."""
+    """Formats the mode and owner of a secret or config file; its name and target are part of the field path."""
     file = value.get("File") if isinstance(value, dict) else None
     return f"mode {int(file.get('Mode') or 0):o} of {file.get('UID')}:{file.get('GID')}" if file else ""
 
 
-#: Numbers that flags write with a unit.
+#: Numeric fields that are shown with a unit.
 _UNITS: Mapping[str, Callable[[int], str]] = {
     **dict.fromkeys(("Delay", "Monitor", "Window", "StopGracePeriod"), show_duration),
     **dict.fromkeys(("Interval", "Timeout", "StartPeriod", "StartInterval"), show_duration),
@@ -295,7 +296,7 @@ _UNITS: Mapping[str, Callable[[int], str]] = {
 
 
 def _format_value(path: Path, value: Any) -> str:
-    """A value for people, on one line, secrets included."""
+    """Formats a value on one line, secrets included."""
     if value is None:
         return ""
     if path[:-1] == (*CONTAINER, "Env"):

@@ -1,5 +1,7 @@
-"""``docker service``: finds what the engine would refuse, or accept and never run. Specs are checked against the swarm:
-names, ports, networks, mounts, drivers, and where tasks fit."""
+"""Checks ``docker service`` commands for what the engine would reject, or accept but never run.
+
+Specs are checked against the swarm: names, ports, networks, mounts, drivers and placement.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +31,7 @@ from backends.state.relations import relations
 from backends.state.wording import listing, plural
 from backends.wire import decode
 
-#: Stands for the ID of a service that does not exist yet.
+#: Placeholder ID for a service that does not exist yet.
 _NEW = "new"
 _CONSTRAINT_KEYS = ("node.id", "node.hostname", "node.role", "node.ip", "node.platform.os", "node.platform.arch")
 #: Templates such as ``{{.Task.Slot}}``: each task has its own value.
@@ -40,19 +42,19 @@ _ABSOLUTE = ("/", "{{")
 
 @dataclass(frozen=True, slots=True)
 class CheckedService:
-    """A service as it would be."""
+    """A service as it would be after the change."""
 
     spec: Spec
     service: Service
     updating: bool
 
     def flag(self, name: str) -> str:
-        """The flag of a part: ``network-add`` where the service is updated."""
+        """Returns the flag name for this command: ``network-add`` instead of ``network`` in an update."""
         return f"{name}-add" if self.updating else name
 
 
 def subject(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
-    """A spec as the domain model sees it; ``id`` is the service's where it exists."""
+    """Decodes a spec into the domain model; ``id`` is the service's ID if it exists."""
     body = msgspec.json.encode([{"ID": id or _NEW, "Spec": spec}])
     return CheckedService(spec, decode.services(body)[0], updating)
 
@@ -84,7 +86,7 @@ def _identity(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnosti
 
 
 def next_free_port(start: int, protocol: str, ports: Sequence[PublishedAt]) -> int:
-    """The next port from ``wanted`` up that nobody publishes."""
+    """Returns the first unpublished port at or above ``start``."""
     held = {p.port for p in ports if p.protocol == protocol}
     return next((n for n in range(max(start, 1), 65536) if n not in held), 0)
 
@@ -114,7 +116,7 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
 
 
 def taken_ports(spec: Spec, others: Mapping[str, Spec]) -> Iterator[Diagnostic]:
-    """Errors in the ports of a new service beside other services, whose specs are by ID."""
+    """Yields port conflicts between a new service and other services, given as specs by ID."""
     services = (subject(other, id).service for id, other in others.items())
     snapshot = Snapshot(services={service.id: service for service in services})
     return (one for one in _ports(subject(spec), snapshot) if one.severity is Severity.ERROR)
@@ -268,7 +270,7 @@ def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) ->
 def update(
     request: ServiceUpdate | ServiceScale | ServiceRollback, snapshot: Snapshot, context: CheckContext
 ) -> Iterator[Diagnostic]:
-    """``service update``, ``scale`` and ``rollback``: what was wrong before is left out."""
+    """``service update``, ``scale`` and ``rollback``; omits problems that the service already had."""
     yield from unknown(request.subjects, snapshot, Kind.SERVICE)
     if context.before is None or context.after is None:
         return

@@ -1,4 +1,4 @@
-"""``docker service``: from a request to what the CLI asks and sends."""
+"""Compiles ``docker service`` requests into the API calls that the CLI makes."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from backends.change.spec import Spec, assign, nested, sub
 from backends.change.steps import Recorder, awaited_id, filters, image_segments, name_segment, query, segment
 from backends.errors import ApiError, NotFound, TimedOut
 
-#: Seconds. A registry may take long, and one that does not answer must not hold up a change for ever.
+#: In seconds. A registry can be slow, but an unresponsive one must not block a change forever.
 _REGISTRY_TIMEOUT = 30.0
 
 
 def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
-    """The spec as far as it is known without the engine. Raises ``BadCommand`` with all that is wrong."""
+    """Builds the parts of the spec that need no engine lookup. Raises ``BadCommand`` with every error found."""
     _require_image(request.image, "IMAGE")
     container: Spec = {"Image": request.image, "Init": False, "DNSConfig": {}}
     if request.command:
@@ -46,8 +46,10 @@ def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
 
 
 def updated_spec(before: Spec, options: OptionSet, env: CommandEnvironment) -> Build:
-    """A copy of a spec with the flags of ``service update`` applied, as far as the engine need not be asked.
-    What the flags do not name stays as it was, unknown fields and the order of lists included."""
+    """Returns a copy of a spec with the ``service update`` flags applied, except those that need an engine lookup.
+
+    Everything else is preserved, including unknown fields and list order.
+    """
     build = Build(copy.deepcopy(before), env, updating=True)
     _apply(build, ServiceUpdate.flags, options)
     if options.flag("force"):
@@ -112,7 +114,7 @@ async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnviron
 
 
 async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``service rollback``: the engine puts the previous spec in place of the one that is sent."""
+    """``service rollback``: the engine substitutes the previous spec for the one sent."""
     service = await _service(request.name, recorder)
     _replace(service, copy.deepcopy(service.get("Spec") or {}), recorder, {"rollback": "previous"})
 
@@ -140,7 +142,7 @@ async def _service(name: str, recorder: Recorder) -> Spec:
 def _replace(
     service: Spec, after: Spec, recorder: Recorder, params: dict[str, str] | None = None, auth: str = ""
 ) -> None:
-    """Notes the write that gives a service another spec."""
+    """Records the write that replaces a service's spec."""
     recorder.update("service", service, after, str(nested(service, "Spec", "Name") or ""), params, _headers(auth))
 
 
@@ -163,13 +165,12 @@ async def _network_id(name: str, recorder: Recorder, flag: str) -> str:
 
 
 async def _attachments(build: Build, recorder: Recorder, flag: str) -> list[Spec]:
-    """The attachments to add with IDs for names, in the order typed."""
+    """Returns the attachments to add, in the order typed, with names resolved to IDs."""
     return [{**new, "Target": await _network_id(new["Target"], recorder, flag)} for new in build.networks]
 
 
 async def _change_networks(build: Build, recorder: Recorder) -> None:
-    """Applies ``--network-rm`` and ``--network-add``. Old specs keep attachments outside the task template, from
-    where they move."""
+    """Applies ``--network-rm`` and ``--network-add``. Moves the attachments of old specs into the task template."""
     before = build.task.get("Networks") or build.spec.get("Networks") or []
     build.spec.pop("Networks", None)
     removed_ids = [await _network_id(name, recorder, "network-rm") for name in build.networks_removed]
@@ -197,7 +198,7 @@ async def _add_references(build: Build, recorder: Recorder, env: CommandEnvironm
 
 async def _references(pending: list[Spec], kind: str, recorder: Recorder, env: CommandEnvironment) -> list[Spec]:
     name_key, id_key = f"{kind.capitalize()}Name", f"{kind.capitalize()}ID"
-    # A credential spec's config counts once, however often it is meant.
+    # A credential spec's config is added only once, however often it is referenced.
     runtime = {ref[name_key]: ref for ref in pending if "Runtime" in ref}
     refs = [*(ref for ref in pending if "Runtime" not in ref), *runtime.values()]
     if not refs:
@@ -210,7 +211,7 @@ async def _references(pending: list[Spec], kind: str, recorder: Recorder, env: C
         if name not in ids:
             flag = "credential-spec" if name in runtime else kind
             raise refuse(f"{kind} not found: {name}", flag, f"create it with docker {kind} create")
-        # The ID stands before the name, as the CLI writes them.
+        # The ID comes before the name, as in the CLI's output.
         del ref[name_key]
         ref |= {id_key: ids[name], name_key: name}
     return refs
@@ -228,10 +229,12 @@ def _headers(auth: str) -> dict[str, str] | None:
 
 
 async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, auth: str) -> None:
-    """Puts the image's tag, digest and platforms into the spec. Where the registry does not answer, the digest is
-    missing and a warning says so."""
+    """Writes the image's tag, digest and platforms to the spec.
+
+    If the registry does not respond, warns and omits the digest.
+    """
     image = build.container["Image"] = with_tag(str(build.container.get("Image", "")))
-    # Engines before API 1.30 cannot ask a registry.
+    # Engines before API 1.30 cannot query a registry.
     if options.flag("no-resolve-image") or newer("1.30", recorder.api_version):
         return
     path = f"/distribution/{image_segments(image)}/json"
@@ -252,7 +255,7 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
 
 
 def _platform(platform: Spec) -> Spec:
-    """Without the variant; of ARM without the architecture too, since nodes name it otherwise."""
+    """Drops the variant, and for ARM also the architecture, since nodes report it under other names."""
     result: Spec = {}
     architecture = str(platform.get("architecture", ""))
     assign(result, "Architecture", "" if architecture.lower() == "arm" else architecture)

@@ -1,4 +1,4 @@
-"""Parts of a service's spec that say how its containers are set up."""
+"""The parts of a service spec that configure its containers."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from backends.change.cli.value_types import CREDENTIAL, ULIMIT
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, last, same_members
 from backends.change.spec import Spec, assign, nested, sub
 
-#: ``ALL`` stands for every capability; ``RESET`` empties the list it is given to (``update`` only).
+#: ``ALL`` means every capability; ``RESET`` clears the list (``update`` only).
 _ALL, _RESET = "ALL", "RESET"
 
 
 class EnvPart:
-    """``--env`` and ``--env-file``; a name alone takes its value from our environment."""
+    """``--env`` and ``--env-file``; a bare name takes its value from this process's environment."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Files first, then flags; a later one of the same name takes the earlier one's value away."""
+        """Applies files first, then flags; a later variable overrides an earlier one of the same name."""
         variables: list[str] = []
         for path in flag_values.get("env-file", ()):
             variables += env_file(build.env.text(path, "env-file"), path, build.env.environ)
@@ -32,7 +32,7 @@ class EnvPart:
         assign(build.container, "Env", kept)
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Takes out by name; adds or replaces in place."""
+        """Removes by name; adds or replaces in place."""
         removed = flag_values.get("env-rm", ())
         variables = [v for v in build.container.get("Env") or () if _name(v) not in removed]
         if "env-add" in flag_values:
@@ -49,7 +49,7 @@ def _name(variable: str) -> str:
 
 
 def resolve_env(texts: Iterable[str], environ: Mapping[str, str]) -> list[str]:
-    """Variables with their values; a name alone takes the one of our environment."""
+    """Fills in the value of each bare variable name from ``environ``."""
     return [f"{text}={environ[text]}" if "=" not in text and text in environ else text for text in texts]
 
 
@@ -88,7 +88,7 @@ class HealthPart:
     }
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Writes ``Healthcheck`` where anything of it is set; an empty command and no retries mean the image's."""
+        """Writes ``Healthcheck`` if any field is set; an empty command and zero retries inherit from the image."""
         inherited = [flag for flag in ("health-cmd", "health-retries") if not last(flag_values, flag)]
         self._write(
             build, flag_values, [flag for flag in self._fields if flag in flag_values and flag not in inherited]
@@ -115,7 +115,7 @@ class HealthPart:
                 assign(check, self._fields[flag], ["CMD-SHELL", value] if value and flag == "health-cmd" else value)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """The check; a test in exec form, which no flag can write, is shown as its shell words."""
+        """Reads the health check; an exec-form test, which no flag can express, is shown shell-quoted."""
         check = nested(spec, *CONTAINER, "Healthcheck")
         if not isinstance(check, dict):
             return {}
@@ -138,7 +138,10 @@ class CredentialPart:
     """``--credential-spec``; ``config://NAME`` also adds that config, whose ID is looked up later."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Replaces it; an empty value takes it out. Configs that only an older one needed go too."""
+        """Replaces the credential spec, or removes it if the value is empty.
+
+        Drops configs that only the old one needed.
+        """
         credential = dict(flag_values["credential-spec"][-1])
         configs = build.container.get("Configs") or ()
         kept = [c for c in configs if c.get("Runtime") is None or c.get("ConfigName") == credential.get("Config")]
@@ -178,7 +181,7 @@ class HostPart:
         build.container["Hosts"] = _entries(flag_values["host"])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Takes names out of the entries, with an address only of those that have it; adds at the end."""
+        """Removes hostnames (only from matching entries if an address is given) and appends new entries."""
         removed = [text.partition(":") for text in flag_values.get("host-rm", ())]
         kept: list[str] = []
         for line in build.container.get("Hosts") or ():
@@ -227,12 +230,12 @@ ULIMITS = UlimitPart()
 
 
 class CapabilityPart:
-    """``--cap-add`` and ``--cap-drop``: adding wins over dropping the same."""
+    """``--cap-add`` and ``--cap-drop``; adding a capability wins over dropping it."""
 
     _fields: Mapping[str, str] = {"cap-add": "CapabilityAdd", "cap-drop": "CapabilityDrop"}
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Writes both lists, sorted; ``ALL`` stands alone."""
+        """Writes both lists, sorted; ``ALL`` replaces all other entries."""
         add, drop = ({capability(text) for text in flag_values.get(flag, ())} for flag in self._fields)
         add = {_ALL} if _ALL in add else add
         drop = {_ALL} if _ALL in drop else drop
@@ -240,7 +243,7 @@ class CapabilityPart:
         assign(build.container, "CapabilityDrop", sorted(drop - add - {_RESET}))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Three states: adding one that is dropped only takes it from there, and the other way round."""
+        """Treats capabilities as tri-state: adding a dropped one only un-drops it, and vice versa."""
         before = [build.container.get(field) or () for field in self._fields.values()]
         add, drop = ({capability(text) for text in texts} for texts in before)
         to_add, to_drop = ({capability(text) for text in flag_values.get(flag, ())} for flag in self._fields)

@@ -1,7 +1,7 @@
-"""Judges whether a change of a service has converged, by its update status and its running tasks.
+"""Determines whether a service change has converged, from its update status and running tasks.
 
-The docker CLI calls a rollback "converged" and a rollout that goes on over failures "completed"; here the first is a
-failure, and the second is judged by what runs.
+The docker CLI reports a rollback as "converged" and a rollout that continues past failures as "completed". Here the
+first is a failure, and the second is evaluated by the tasks that are running.
 """
 
 from __future__ import annotations
@@ -32,68 +32,69 @@ class ConvergenceState(StrEnum):
     WORKING = "working"
     CONVERGED = "converged"
     PAUSED = "paused"
-    """The rollout stopped at failures, by the service's failure action."""
+    """The rollout paused on failures, as the service's failure action specifies."""
     ROLLED_BACK = "rolled back"
-    """The swarm rolled back by itself: the change is undone."""
+    """The swarm rolled the change back automatically."""
     FAILED = "failed"
-    """No task runs, and no more are tried."""
+    """No task is running, and no more will be started."""
     GONE = "gone"
-    """The service was removed meanwhile."""
+    """The service was removed in the meantime."""
     OVERWRITTEN = "overwritten"
-    """Somebody else replaced the values that it set."""
+    """Another client overwrote the values that the change set."""
     LOST = "lost"
-    """The engine has not answered for long: the state is unknown."""
+    """The engine has not responded for a long time, so the state is unknown."""
 
     @property
     def ended(self) -> bool:
-        """True unless the change is still under way."""
+        """True unless the change is still in progress."""
         return self is not ConvergenceState.WORKING
 
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """A change that is watched."""
+    """A change being watched for convergence."""
 
     service_id: str
     replaces: bool = True
-    """Tasks are replaced (``restarts``); else only their number counts."""
+    """Whether tasks are replaced (``strongest_effect``); otherwise only their number matters."""
     old_tasks: frozenset[str] = frozenset()
-    """IDs of the service's tasks before the change was sent. No clocks are compared: those of nodes differ."""
+    """IDs of the service's tasks before the change was sent. Timestamps are not used because node clocks differ."""
     started_before: float | None = None
-    """``UpdateStatus.StartedAt`` before it was sent, 0 where there was none: an older rollout is not ours. ``None``
-    is a new service."""
+    """``UpdateStatus.StartedAt`` before the change, to ignore older rollouts; 0 if there was none, ``None`` for a new
+    service.
+    """
     rolling_back: bool = False
     """The change is itself a rollback."""
     version: int = 0
-    """The service's version index before it was sent: until it moves, nothing can be told."""
+    """The service's version index before the change; nothing can be concluded until it increases."""
     name: str = ""
-    """The service's name, for progress of several."""
+    """The service's name, for showing the progress of several services."""
     written: bool = True
-    """False for a service that a deploy left as it was."""
+    """False for a service that a deploy left unchanged."""
 
 
 @dataclass(frozen=True, slots=True)
 class Convergence:
-    """Progress of a change, with what it waits for."""
+    """The progress of a change and what it is waiting for."""
 
     progress: ConvergenceState
     message: str
     running: int = 0
     wanted: int = 0
     failures: tuple[str, ...] = ()
-    """Whole errors of failed and waiting tasks, the newest first, each once."""
+    """Full, distinct errors of failed and pending tasks, newest first."""
     waiting: str = ""
-    """Says why a new task finds no node; empty where none waits."""
+    """Why a new task cannot be scheduled; empty if none is pending."""
     wait: float | None = None
-    """Seconds until it has to be judged again although nothing changes; ``None`` waits for a change."""
+    """Seconds until the next evaluation even if nothing changes; ``None`` waits for a change."""
     took: float = 0.0
-    """Seconds from sending until all tasks ran, without the time for which they were watched then."""
+    """Seconds from sending until all tasks were running, excluding the monitor period."""
     completed: int = 0
     """Replicas that exited with 0 and are not restarted; they count as ``running``."""
     hint: str = ""
-    """The fix for a failure, where it is not a rollback of the change."""
+    """The fix for a failure, if it is not a rollback of the change."""
     note: str = ""
-    """A limit of the success: ``no node can run web``."""
+    """A caveat on the success: ``no node can run web``."""
 
 
 _Facts = tuple[int, int, tuple[str, ...], str]
@@ -102,9 +103,12 @@ _Facts = tuple[int, int, tuple[str, ...], str]
 def evaluate_convergence(
     watch: Watch, snapshot: Snapshot, *, elapsed: float = 0.0, steady: float = 0.0, seen: float | None = None
 ) -> Convergence:
-    """Judges a change in a snapshot. All times are seconds: ``elapsed`` since it was sent, ``steady`` since all tasks
-    have been running, ``seen`` since the service was seen with the change; ``None`` where it was not yet.
-    The snapshot is taken at its word: ``ChangeWatcher`` holds back a result that rests on old listings."""
+    """Evaluates a change against a snapshot.
+
+    Times are in seconds: ``elapsed`` since the change was sent, ``steady`` since all tasks have been running, and
+    ``seen`` since the service first showed the change (``None`` if it has not yet). The snapshot is assumed to be
+    current; ``ChangeWatcher`` holds back results that are based on stale listings.
+    """
     service = snapshot.services.get(watch.service_id)
     if service is None:
         return Convergence(ConvergenceState.GONE, "The service is gone.")
@@ -115,21 +119,21 @@ def evaluate_convergence(
     elapsed = elapsed if seen is None else seen
     rollout, replaces = _rollout(service, watch), watch.replaces
     own = [t for t in tasks if t.id not in watch.old_tasks]
-    # Swarm also calls a rollout complete that went on over failures, or tolerated some.
+    # Swarm also reports a rollout as complete if it continued past failures or tolerated some.
     ended = [t for t in own if t.failed or (t.state == "complete" and restarts_immediately(service))]
     if rollout == "rollback_completed" and watch.rolling_back and ended:
         rollout = "completed"
     # Without a rollout there was nothing to replace.
     watch = replace(watch, replaces=watch.replaces and (rollout is not None or elapsed < _ROLLOUT_GRACE))
     fresh = [t for t in tasks if _is_new(t, watch)]
-    # Swarm leaves tasks alone that match the spec already, and those of a global service on a paused node.
+    # Swarm does not replace tasks that already match the spec, or tasks of a global service on a paused node.
     paused = {n.id for n in snapshot.nodes.values() if n.availability == "pause" and service.mode is Mode.GLOBAL}
     live = [t for t in tasks if t.state == "running" and t.desired_state == "running"]
     running = sum(1 for t in live if _is_new(t, watch) or rollout == "completed" or t.node_id in paused)
     if not watch.replaces and not _tasks_known(service, snapshot) and service.has_counts:
         running = service.running
     desired = _desired_tasks(service, snapshot)
-    # Earlier failures belong to an earlier spec, unless they are all that is left of the service.
+    # Earlier failures belong to an earlier spec, unless the service has no other tasks.
     alive = any(not t.is_over for t in tasks)
     relevant = [t for t in fresh if not (alive and t.is_over and t.id in watch.old_tasks)]
     completed = [t for t in completed_tasks(service, tasks, snapshot.nodes) if _is_new(t, watch)]
@@ -169,10 +173,10 @@ def evaluate_convergence(
             *facts,
             wait=_ROLLOUT_GRACE - elapsed,
         )
-    # The swarm itself has watched the tasks of a rollout that completed without failures.
+    # Swarm has already monitored the tasks of a rollout that completed without failures.
     remaining = 0.0 if rollout == "completed" and not ended else _monitor(service) - steady
     if not watch.written and not any(t.failed for t in tasks):
-        remaining = min(remaining, _MONITOR - steady)  # nothing suggests that it needs its whole monitor period
+        remaining = min(remaining, _MONITOR - steady)  # no sign that it needs the full monitor period
     failed = sum(t.failed for t in relevant)
     result = _evaluate_counts(service, facts, remaining, failed, alive, _has_stopping_tasks(tasks, snapshot))
     kept = [snapshot.node_name(t.node_id) for t in live if t.node_id in paused and replaces and t.id in watch.old_tasks]
@@ -182,11 +186,11 @@ def evaluate_convergence(
     return replace(result, completed=done, note=note)
 
 
-#: A rollout is marked in the service within this many seconds; later there was nothing to replace.
+#: A rollout appears in the service's status within this many seconds; if not, there was nothing to replace.
 _ROLLOUT_GRACE = 3.0
 #: Swarm's default monitor period in seconds.
 _MONITOR = 5.0
-#: Failed tasks, without one that runs, after which a change counts as failed.
+#: Number of failed tasks, with none running, at which a change counts as failed.
 _MAX_FAILED_TASKS = 3
 _EXITED = "A new task exited with 0 soon after its start."
 _EXITED_OR_UNHEALTHY = "A new task failed its health check, or exited with 0 soon after its start."
@@ -208,7 +212,7 @@ def _evaluate_rollout(state: str, service: Service, watch: Watch, facts: _Facts)
         return Convergence(ConvergenceState.ROLLED_BACK, message, *facts)
     if state in ("paused", "rollback_paused"):
         message = _with_reason(f"The {label} of {service.name} paused.", service, failures)
-        # The swarm drops the previous spec when it rolls back by itself, and a second rollback would undo the first.
+        # Swarm drops the previous spec on an automatic rollback, and a second rollback would undo the first.
         hint = "Fix the cause; docker service update --force then continues." if state == "rollback_paused" else ""
         return replace(Convergence(ConvergenceState.PAUSED, message, *facts), hint=hint)
     if state == "rollback_completed":
@@ -219,9 +223,9 @@ def _evaluate_rollout(state: str, service: Service, watch: Watch, facts: _Facts)
 
 
 def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergence:
-    """Judges a global service or job that no node can run."""
+    """Evaluates a global service or job that no node can run."""
     note = f"no node can run {service.name}"
-    if elapsed < _ROLLOUT_GRACE:  # a node that was changed a moment ago may not be known yet
+    if elapsed < _ROLLOUT_GRACE:  # a very recent node change may not be visible yet
         return Convergence(
             ConvergenceState.WORKING, f"Waiting for a node that can run {service.name}.", wait=_ROLLOUT_GRACE - elapsed
         )
@@ -231,9 +235,10 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Judges a service of which ``done`` replicas have completed; ``None`` where the usual rules apply.
+    """Evaluates a service with ``done`` completed replicas; ``None`` if the usual rules apply.
 
-    Swarm takes any task that ends during a rollout for a failure, and pauses."""
+    Swarm treats any task that exits during a rollout as a failure, and pauses.
+    """
     count, desired, failures, _ = facts
     if done == desired and rollout in (None, "updating", "paused", "completed"):
         if rollout == "updating" and service.update_config and service.update_config.failure_action == "rollback":
@@ -265,7 +270,7 @@ def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
-    """The state of the rollout that this change began, or ``None`` where there is none."""
+    """Returns the state of the rollout that this change started, or ``None``."""
     update = service.update
     if update is None or watch.started_before is None or update.started in (None, watch.started_before):
         return None
@@ -306,13 +311,16 @@ def _job(service: Service, tasks: Sequence[Task], facts: _Facts) -> Convergence:
 
 
 def _has_stopping_tasks(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
-    """Checks for old tasks that are still stopping. Nodes that are down do not count: theirs stay so for a day."""
+    """Checks for old tasks that are still stopping.
+
+    Ignores nodes that are down, whose tasks stay that way for a day.
+    """
     up = {id for id, node in snapshot.nodes.items() if node.state == "ready"}
     return any(t.desired_state != "running" and not t.is_over and t.node_id in up for t in tasks)
 
 
 def _monitor(service: Service) -> float:
-    """Seconds for which all tasks have to run."""
+    """Returns the monitor period: the seconds for which all tasks must keep running."""
     back = service.update is not None and service.update.state == "rollback_started"
     config = service.rollback_config if back else service.update_config
     return config.monitor if config is not None else _MONITOR
@@ -321,8 +329,10 @@ def _monitor(service: Service) -> float:
 def _evaluate_counts(
     service: Service, facts: _Facts, remaining: float, failed: int, alive: bool, stopping: bool
 ) -> Convergence:
-    """Judges by the number of tasks; all have to run for another ``left`` seconds. ``tried`` tasks have failed;
-    ``alive`` says that some task has not ended."""
+    """Evaluates by task count.
+
+    All tasks must run for another ``remaining`` seconds; ``alive`` means that some task has not ended.
+    """
     count, desired, failures, _ = facts
     if count == desired and not stopping:
         if remaining > 0 and desired:

@@ -21,9 +21,9 @@ _MOUNTS, _PRIVILEGES = (*CONTAINER, "Mounts"), (*CONTAINER, "Privileges")
 _RESOURCES, _RESTART = ("TaskTemplate", "Resources"), ("TaskTemplate", "RestartPolicy")
 _JOB = ("Mode", "ReplicatedJob")
 
-#: Maps of strings, in which an empty value counts. ``Options`` is a map wherever it is an object.
+#: String maps, in which an empty value is significant. ``Options`` is a map wherever it is an object.
 _STRING_MAPS = frozenset({"Labels", "Sysctls", "Options", "DriverOpts"})
-#: Go pointers: zero or false is another value than none.
+#: Go pointers, for which zero or false differs from unset.
 _POINTERS = frozenset(
     {
         (*CONTAINER, "Init"),
@@ -77,11 +77,11 @@ _DEFAULTS: Mapping[Path, Spec] = {
 
 
 def normalized(spec: Spec, api_version: str = "") -> Spec:
-    """Returns a copy of a spec in a canonical form: two specs are equal in it if the engine stores them alike.
+    """Returns a canonical copy of a spec: two specs compare equal if the engine stores them identically.
 
-    Most zero values are left out. Empty objects and list order are kept, since swarmkit replaces tasks for either.
-    Unknown fields are kept. Networks are not resolved: the engine stores their IDs. Without ``api_version`` the engine
-    is taken to know every field.
+    Most zero values are omitted. Empty objects and list order are kept, since swarmkit replaces tasks when either
+    changes. Unknown fields are kept. Networks are not resolved: the engine stores their IDs. Without ``api_version``,
+    the engine is assumed to support every field.
     """
     result: Spec = _normalized((), {**spec, "Mode": spec.get("Mode") or {"Replicated": {}}}, api_version)
     return result
@@ -114,7 +114,7 @@ def _address(text: Any, api_version: str) -> Any:
 
 
 def _enum(value: Any, *choices: str) -> str:
-    """An enum that is matched without regard to case; anything unknown becomes the first choice."""
+    """Matches an enum case-insensitively; an unknown value becomes the first choice."""
     text = str(value).lower()
     return text if text in choices else choices[0]
 

@@ -1,5 +1,4 @@
-"""A service's spec as a request: for a copy of it, and for a form that edits it. What differs from the service becomes
-the flags of ``service update``."""
+"""Converts a service spec to a request, for duplicating or editing it. Edits become ``service update`` flags."""
 
 from __future__ import annotations
 
@@ -19,7 +18,7 @@ from backends.change.service.requests import ServiceCreate, ServiceUpdate
 from backends.change.spec import nested
 from backends.model import Snapshot
 
-#: Flags about sending: they go with an edit as they are given.
+#: Flags that affect the command rather than the service; an edit passes them through.
 SENDING = ("detach", "quiet", "with-registry-auth", "no-resolve-image")
 #: Flags of create that no update can change, and why.
 FIXED = {
@@ -29,9 +28,9 @@ FIXED = {
     "health-start-interval": "docker service update ignores --health-start-interval.",
     "env-file": "Env files are only read when a service is created.",
 }
-#: Values that empty a flag, by its type, where an empty text does not.
+#: The value that clears a flag, for types where an empty string does not.
 _EMPTY = {"bool": "false", "uint": "0", "int": "0", "decimal": "0", "bytes": "0", "duration": "0s", "float": "0"}
-#: Fields that the engine adds to a spec, or that only count for one image or one service.
+#: Fields that the engine adds to a spec, or that are specific to one image or service.
 _ENGINE_MANAGED = frozenset(
     {
         ("TaskTemplate", "Runtime"),
@@ -49,14 +48,16 @@ def network_names(snapshot: Snapshot) -> dict[str, str]:
 
 
 def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> ServiceCreate:
-    """The ``service create`` that makes a service like this one, its image by tag: the digest is looked up anew.
-    ``networks`` has network names by ID."""
+    """Returns the ``service create`` request for a service like this one.
+
+    The image is given by tag, so its digest is resolved again. ``networks`` maps IDs to network names.
+    """
     source = dict(spec)
     flag_values: dict[str, list[str]] = {}
     for part in dict.fromkeys(flag.part for flag in CREATE.values() if flag.part is not None):
         for flag, texts in part.read(source, networks or {}).items():
             flag_values.setdefault(flag, []).extend(texts)
-    # Values that the engine adds, or that create sends by itself.
+    # Values that the engine adds, or that create sends by default.
     for flag, text in (("init", "false"), ("endpoint-mode", "vip"), ("isolation", "default")):
         if flag_values.get(flag) == [text]:
             del flag_values[flag]
@@ -69,8 +70,10 @@ def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None
 
 
 def unreproduced_fields(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> tuple[Path, ...]:
-    """Fields of a spec that no flag of ``service create`` can write: a duplicate would lose them. Zero values are what
-    the engine takes for none."""
+    """Returns the spec fields that no ``service create`` flag can set, which a duplicate would lose.
+
+    Zero values count as unset.
+    """
     request = as_create(spec, networks)
     try:
         build = new_spec(request, CommandEnvironment(environ={}))
@@ -93,9 +96,9 @@ def unreproduced_fields(spec: Mapping[str, Any], networks: Mapping[str, str] | N
 def update_of(
     name: str, before: Mapping[str, Any], edited: ServiceCreate, networks: Mapping[str, str] | None = None
 ) -> ServiceUpdate | tuple[FlagError, ...]:
-    """The ``service update`` that turns a service's spec into what a form holds, or what cannot be done.
+    """Returns the ``service update`` that applies a form's values to a service, or errors for impossible changes.
 
-    ``before`` is the spec as read; ``wanted`` began as ``as_create(before)`` and was edited.
+    ``before`` is the spec as read; ``edited`` is ``as_create(before)`` after editing.
     """
     original = as_create(before, networks)
     flag_values: dict[str, list[str]] = {}
@@ -127,7 +130,7 @@ def update_of(
 
 
 def _unset(flag: Flag) -> str:
-    """The value that takes a flag back: its default, whose number may be followed by its meaning."""
+    """Returns the value that resets a flag: its default, without the explanation that may follow it."""
     return flag.default.partition(",")[0] or _EMPTY.get(flag.type.name, "")
 
 
@@ -136,13 +139,13 @@ def before_equals(text: str) -> str:
     return text.partition("=")[0]
 
 
-#: Lists whose ``-add`` replaces the value of the same key: it need not be taken out first.
+#: Lists whose ``-add`` replaces the value with the same key, so that no ``-rm`` is needed first.
 _MAPS = (
     *(name for name in LISTED if isinstance(CREATE[name].part, TextMap)),
     *("env", "ulimit", "generic-resource"),
 )
-#: Names that ``-rm`` has for the values of a list, by its flag; else it takes the value itself. They raise ``BadValue``
-#: and ``KeyError`` for what is no such value.
+#: Functions that return the ``-rm`` key of a list value, by flag; other flags use the value itself. They raise
+#: ``BadValue`` or ``KeyError`` for an invalid value.
 KEYS: Mapping[str, Callable[[str], str]] = {
     **dict.fromkeys(_MAPS, before_equals),
     "mount": lambda text: str(CREATE["mount"].type.parse(text)["Target"]),
@@ -153,9 +156,9 @@ KEYS: Mapping[str, Callable[[str], str]] = {
 
 
 def _list_diff(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> tuple[list[str], list[str]]:
-    """(values to take out, values to add)."""
+    """Returns (values to remove, values to add)."""
     if name == "placement-pref":
-        # Their order counts: all are written anew.
+        # Order matters, so all are rewritten.
         return list(old), list(new)
     key = KEYS.get(name, str)
     added = [text for text in new if text not in old]
@@ -192,12 +195,14 @@ def _removal(port: Mapping[str, Any]) -> str:
     return show_port({key: value for key, value in port.items() if key != "PublishedPort"})
 
 
-#: Flags that only count together: each pair is written as a whole.
+#: Flags that only work in pairs; each pair is written as a whole.
 _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """``--no-healthcheck`` stands alone; any other flag ends it, and an empty command inherits the image's."""
+    """``--no-healthcheck`` excludes the other health flags; any of them cancels it, and an empty command inherits the
+    image's.
+    """
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:
             del flag_values[name]
@@ -219,7 +224,7 @@ def _log(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, 
 
 
 def _capabilities(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Both lists are emptied and written anew: a capability that only changes sides would end in neither."""
+    """Resets and rewrites both lists; otherwise a capability moved between them would end up in neither."""
     flags = ("cap-add", "cap-drop")
     if any(original.options.values(flag) != edited.options.values(flag) for flag in flags):
         for flag in flags:

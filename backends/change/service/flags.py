@@ -29,7 +29,7 @@ from backends.change.service.parts import (
 from backends.change.service.ports import PORT, PORTS
 from backends.change.service.references import CONFIG, CONFIGS, NETWORK, NETWORKS, SECRET, SECRETS
 
-#: Flags as ``create`` has them, and as ``update`` has them.
+#: (flags of ``create``, flags of ``update``).
 _Declared = tuple[Sequence[Flag], Sequence[Flag]]
 
 
@@ -51,7 +51,9 @@ def _listed(
     short: str = "",
     source: Source = Source.NONE,
 ) -> _Declared:
-    """``--NAME`` of create, ``--NAME-add`` and ``--NAME-rm`` of update, with their help in this order."""
+    """Declares ``--NAME`` for create, and ``--NAME-add`` and ``--NAME-rm`` for update; ``texts`` is their help, in that
+    order.
+    """
     later = update_since or since
     flag = partial(Flag, section=section, part=part, repeatable=True, source=source)
     return (flag(name, type, texts[0], short=short, since=since),), (
@@ -86,7 +88,9 @@ def _resource(name: str, type: ValueType, path: Path, help: str, **more: Any) ->
 
 
 def _policy(path: Path, defaults: dict[str, Any], kept: tuple[str, ...], *flags: Flag) -> _Declared:
-    """Flags that share one object, where each writes the key of its name: ``restart-max-attempts`` ``MaxAttempts``."""
+    """Declares flags that share one object, each setting the key for its name: ``restart-max-attempts`` sets
+    ``MaxAttempts``.
+    """
     keys = {flag.name: "".join(map(str.capitalize, flag.name.split("-")[1:])) for flag in flags}
     part = Policy(path, defaults, {flag.name: (keys[flag.name], flag.type.show) for flag in flags}, kept)
     return _both(*(replace(flag, part=part) for flag in flags))
@@ -536,4 +540,4 @@ _DECLARED: tuple[_Declared, ...] = (
 CREATE = FlagTable(flag for create, _ in _DECLARED for flag in create)
 UPDATE = FlagTable(flag for _, update in _DECLARED for flag in update)
 LISTED = tuple(name for name in CREATE if f"{name}-rm" in UPDATE)
-"""Flags of create that update writes with ``-add`` and ``-rm``."""
+"""Flags of ``create`` that become ``-add`` and ``-rm`` in ``update``."""

@@ -1,4 +1,4 @@
-"""Merges two changes of one spec by key: environment by name, ports by published port, mounts by target."""
+"""Three-way merge of service specs by key: environment by name, ports by published port, mounts by target."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ _ABSENT = object()
 
 
 def merge(base: Spec, mine: Spec, theirs: Spec) -> Spec:
-    """Puts what changed from ``base`` to ``mine`` on top of ``theirs``; where both changed the same, mine counts. The
-    order of lists is theirs, what is new in mine follows."""
+    """Applies the changes from ``base`` to ``mine`` on top of ``theirs``; ``mine`` wins conflicts.
+
+    Lists keep the order of ``theirs``, followed by the new entries of ``mine``.
+    """
     merged: Spec = copy.deepcopy(_merged((), base, mine, theirs))
     return merged
 

@@ -1,4 +1,4 @@
-"""``--mount``: one mount in the CLI's long form, to the engine's JSON and back (docker/cli ``opts/mount.go``)."""
+"""Converts ``--mount`` between the CLI's long form and the engine's JSON (docker/cli ``opts/mount.go``)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def _octal(text: str) -> int:
     return int(text, 8)
 
 
-#: Keys that write one value: (path, how it is read, how it is shown).
+#: Keys that set one value: (path, parser, formatter).
 _VALUES: Mapping[str, tuple[Path, Callable[[str], Any], Callable[[Any], str]]] = {
     "type": (("Type",), str.lower, str),
     "source": (("Source",), str, str),
@@ -45,13 +45,13 @@ _VALUES: Mapping[str, tuple[Path, Callable[[str], Any], Callable[[Any], str]]] =
     "tmpfs-size": (("TmpfsOptions", "SizeBytes"), numbers.parse_size, numbers.show_size),
     "tmpfs-mode": (("TmpfsOptions", "Mode"), _octal, "{:o}".format),
 }
-#: Keys that add a name with its value.
+#: Keys that add a name and value to a map.
 _MAPS: Mapping[str, Path] = {
     "volume-label": ("VolumeOptions", "Labels"),
     "volume-opt": ("VolumeOptions", "DriverConfig", "Options"),
 }
 _ALIASES = {"src": "source", "dst": "target", "destination": "target", "ro": "readonly"}
-#: (option of ``--mount``, path in the mount, API version that brings it), where the CLI does not check the version.
+#: (``--mount`` option, path in the mount, minimum API version) for options whose version the CLI does not check.
 _OPTIONS_SINCE: tuple[tuple[str, tuple[str, ...], str], ...] = (
     ("volume-subpath", ("VolumeOptions", "Subpath"), "1.45"),
     ("image-subpath", ("ImageOptions", "Subpath"), "1.48"),
@@ -61,14 +61,14 @@ _OPTIONS_SINCE: tuple[tuple[str, tuple[str, ...], str], ...] = (
     ("bind-recursive=readonly", ("BindOptions", "ReadOnlyForceRecursive"), "1.44"),
 )
 _TYPES_SINCE = {"cluster": "1.42", "image": "1.48"}
-#: Keys of ``--mount``, for completion. ``bind-nonrecursive`` is still read, though CLI 29 refuses it.
+#: Keys of ``--mount``, for completion. ``bind-nonrecursive`` is still parsed, although CLI 29 rejects it.
 MOUNT_KEYS = (*(key for key in _VALUES if key != "bind-nonrecursive"), "bind-recursive", *_MAPS)
 MOUNT_TYPES = ("volume", "bind", "tmpfs", "npipe", "cluster")
-"""Types of mounts that a service may have. The CLI reads ``image`` as well, which only containers can have."""
+"""Mount types allowed for services. The CLI also accepts ``image``, which only containers support."""
 
 
 def parse_mount(value: str) -> Spec:
-    """The mount of a spec; relative sources stay as they are. Raises ``BadValue``."""
+    """Parses a mount, leaving relative sources unresolved. Raises ``BadValue``."""
     mount: Spec = {"Type": "volume"}
     if not value.strip():
         raise BadValue("value is empty")
@@ -92,7 +92,7 @@ def _read(mount: Spec, field: str) -> None:
             raise BadValue(f"invalid field '{field}' must be a key=value pair")
         text = "true"
     if key.startswith("volume-"):
-        # Even an empty option makes its object.
+        # Even an empty option creates its object.
         options = sub(mount, "VolumeOptions")
         if key == "volume-opt":
             sub(options, "DriverConfig")
@@ -136,7 +136,7 @@ def _check(mount: Spec) -> None:
 
 
 def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnostic]:
-    """Errors for a type or an option that the engine is too old for: it would drop most of them silently."""
+    """Yields errors for a type or option that the engine is too old for; it would drop most of them silently."""
     kind = str(mount.get("Type", ""))
     yield from check_api_version(f"type={kind}", _TYPES_SINCE.get(kind, ""), api_version, flag, "choose another type")
     for option, path, since in _OPTIONS_SINCE:
@@ -145,7 +145,7 @@ def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnos
 
 
 def show_mount(mount: Any) -> str:
-    """A mount of a spec in the CLI's long form, as far as the CLI can express it."""
+    """Formats a mount in the CLI's long form, as far as that can express it."""
     fields = []
     for key, (path, _, show) in _VALUES.items():
         value = nested({"Type": "volume", **mount}, *path)
@@ -170,8 +170,10 @@ class MountPart:
         assign(build.container, "Mounts", _absolute(flag_values["mount"], build))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Replaces by target, takes out, and sorts by source as the CLI does; where nothing comes or goes, the
-        order stays, since another order restarts every task."""
+        """Replaces by target, removes, and sorts by source like the CLI.
+
+        If nothing is added or removed, the order is kept, because reordering restarts every task.
+        """
         added = _absolute(flag_values.get("mount-add", ()), build)
         targets = [mount["Target"] for mount in added]
         if len(set(targets)) < len(targets):
@@ -189,7 +191,7 @@ class MountPart:
 
 
 def _absolute(mounts: Iterable[Spec], build: Build) -> list[Spec]:
-    """The mounts, with sources such as ``./data`` taken from the current folder."""
+    """Returns the mounts with sources such as ``./data`` resolved against the working directory."""
     copies = [dict(mount) for mount in mounts]
     for mount in copies:
         if mount.get("Source", "").startswith("."):

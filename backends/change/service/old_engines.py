@@ -18,7 +18,7 @@ _RELEASES = {"1.37": "18.03", "1.40": "19.03", "1.41": "20.10", "1.44": "25", "1
 
 
 def ignored_settings(spec: Spec, service: Service, snapshot: Snapshot) -> Iterator[str]:
-    """Yields a warning for each setting that some node that can run the service does not know."""
+    """Yields a warning for each setting that an eligible node's engine does not support."""
     used = [path for path in SINCE if "Placement" not in path and _is_set(spec, path)]  # the managers place tasks
     nodes = placement(service, snapshot).fitting if used else ()
     for path in used:

@@ -1,4 +1,4 @@
-"""Parts of a service's spec, each written by one flag or a few: the protocol, and the parts that many flags have."""
+"""The parts of a service spec, each set by one or a few flags: the protocol and the generic implementations."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ RESOURCES: Path = ("TaskTemplate", "Resources")
 
 
 def parent(spec: Spec, path: Path) -> Spec:
-    """The object that holds the last key of a path; made where it is missing."""
+    """Returns the object that holds a path's last key, creating it if necessary."""
     for key in path[:-1]:
         spec = sub(spec, key)
     return spec
@@ -31,13 +31,13 @@ def parent(spec: Spec, path: Path) -> Spec:
 
 @dataclass(slots=True)
 class Build:
-    """A service's spec while it is written. IDs of networks, secrets and configs are looked up afterwards."""
+    """A service spec under construction. IDs of networks, secrets and configs are resolved afterwards."""
 
     spec: Spec
     env: CommandEnvironment
     updating: bool = False
     warnings: list[str] = field(default_factory=list)
-    """Flags without effect, which the CLI ignores in silence."""
+    """Warnings about flags that have no effect, which the CLI ignores silently."""
     networks: list[Spec] = field(default_factory=list)
     """Attachments to add, with names as targets, in the order typed."""
     networks_removed: list[str] = field(default_factory=list)
@@ -55,7 +55,7 @@ class Build:
         return sub(self.task, "ContainerSpec")
 
     def parent(self, path: Path) -> Spec:
-        """The object that holds the last key of a path; made where it is missing."""
+        """Returns the object that holds a path's last key, creating it if necessary."""
         return parent(self.spec, path)
 
 
@@ -63,25 +63,28 @@ class SpecPart(Protocol):
     """Writes some flags of ``service create`` and ``update`` into the spec, and reads them back."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Writes into a new spec. ``given`` holds only this part's flags, at least one. May raise ``BadCommand``."""
+        """Writes to a new spec.
+
+        ``flag_values`` holds only this part's flags, at least one. May raise ``BadCommand``.
+        """
         ...
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Edits an existing spec, leaving alone what was not given. May raise ``BadCommand``."""
+        """Edits an existing spec, changing only what was given. May raise ``BadCommand``."""
         ...
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the flags of ``service create`` that write this part. ``networks`` has network names by ID."""
+        """Returns the ``service create`` flags that reproduce this part. ``networks`` maps IDs to network names."""
         ...
 
 
 def last(flag_values: FlagValues, flag: str, default: Any = None) -> Any:
-    """The value of a flag that takes one."""
+    """Returns the value of a single-valued flag."""
     return flag_values[flag][-1] if flag in flag_values else default
 
 
 def same_members(left: Sequence[Any], right: Sequence[Any]) -> bool:
-    """Compares two lists in any order: another order alone would restart every task."""
+    """Compares two lists regardless of order, since reordering alone would restart every task."""
     rest = list(right)
     for value in left:
         if value not in rest:
@@ -98,7 +101,7 @@ class Scalar:
     path: Path
     show: Callable[[Any], str] = str
     kept: bool = False
-    """Whether an empty value is sent too (Go's pointers)."""
+    """Whether an empty value is sent too (a Go pointer field)."""
     lowered: bool = False
     """Whether ``create`` writes it in lower case (``update`` does not)."""
 
@@ -121,7 +124,7 @@ class Scalar:
 
 
 class Resource(Scalar):
-    """A limit or a reservation: where one is written, both objects are there."""
+    """A limit or reservation; setting either creates both objects."""
 
     def _put(self, build: Build, value: Any) -> None:
         for key in ("Limits", "Reservations"):
@@ -131,14 +134,14 @@ class Resource(Scalar):
 
 @dataclass(frozen=True, eq=False)
 class Policy:
-    """An object that several flags share: any one of them writes all of it, with its defaults."""
+    """An object shared by several flags; setting any of them writes the whole object with its defaults."""
 
     path: Path
     defaults: Mapping[str, Any]
     fields: Mapping[str, tuple[str, Callable[[Any], str]]]
-    """(key, how its value is shown) by flag."""
+    """(key, formatter) by flag."""
     kept: tuple[str, ...] = ()
-    """Keys sent although they are zero."""
+    """Keys that are sent even when zero."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         parent = build.parent(self.path)
@@ -154,7 +157,9 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Fields that differ from the defaults; where none does, the first one, so that the object is made."""
+        """Returns the fields that differ from the defaults, or the first field if none does, so that the object is
+        created.
+        """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
             return {}
@@ -172,12 +177,12 @@ class Policy:
 
 @dataclass(frozen=True)
 class TextList:
-    """A list of texts. ``update`` sorts what it changes, as the CLI does, and leaves alone what stays the same."""
+    """A list of strings. Like the CLI, ``update`` sorts a list that it changes; an unchanged list keeps its order."""
 
     flag: str
     path: Path
     siblings: tuple[str, ...] = ()
-    """Lists of the same object (``DNSConfig``) that ``update`` sorts too; in these it drops duplicates."""
+    """Lists in the same object (``DNSConfig``) that ``update`` also sorts and deduplicates."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         build.parent(self.path)[self.path[-1]] = list(flag_values[self.flag])
@@ -209,7 +214,7 @@ def _sorted(key: str, values: Iterable[str]) -> list[str]:
 
 @dataclass(frozen=True)
 class TextMap:
-    """A map of names to texts, written as ``NAME=VALUE``; the last value of a name counts."""
+    """A string map given as ``NAME=VALUE``; the last value for a name wins."""
 
     flag: str
     path: Path
@@ -220,7 +225,7 @@ class TextMap:
         build.parent(self.path)[self.path[-1]] = dict(map(cut, flag_values[self.flag]))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Takes out, then adds."""
+        """Removes, then adds."""
         parent, key = build.parent(self.path), self.path[-1]
         values = dict(parent.get(key) or {})
         for text in flag_values.get(f"{self.flag}-rm", ()):

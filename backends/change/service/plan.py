@@ -1,4 +1,4 @@
-"""Plans of ``docker service``, and how each change is undone."""
+"""Plans and undo commands for ``docker service``."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None
 
 
 def _describe_start(service: Service, snapshot: Snapshot) -> Iterator[str]:
-    """Tells what starts, on which networks, with which services."""
+    """Describes which tasks start, on which networks, and next to which services."""
     image = short_image(service.image)
     named = f" as {service.name}" if service.name else ""
     if service.mode is Mode.REPLICATED:
@@ -103,7 +103,7 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
 
 
 def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot: Snapshot) -> list[str]:
-    """What the prediction says of a service's tasks, apart from another number of replicas."""
+    """Describes the predicted effects on a service's tasks, other than a change in replica count."""
     if service is None:
         return []
     counts, lines = task_counts(compiled.effects, service.name), []
@@ -137,7 +137,7 @@ def _rolls_back(compiled: Compiled) -> bool:
 
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
-    """A service that publishes no port any more has left the routing mesh."""
+    """Returns the snapshot without the removed ports; a service with no ingress ports left leaves the routing mesh."""
     service, removed = find_service(snapshot, request.name), set(request.options.values("publish-rm"))
     if service is None or not removed:
         return snapshot
@@ -156,7 +156,7 @@ def task_count(service: Service, snapshot: Snapshot) -> int:
 
 
 def _restart_line(config: RolloutConfig | None, name: str, count: int, total: int) -> str:
-    """Says how many of a service's tasks restart, and at what pace."""
+    """Describes how many of a service's tasks restart, and in what batches."""
     tasks = (
         f"{count} of the {total} tasks" if count < total else f"the {plural(count, 'task')}" if count else "the tasks"
     )
@@ -167,7 +167,7 @@ def _restart_line(config: RolloutConfig | None, name: str, count: int, total: in
     return f"Restarts {tasks}, {how}, {first}." if count > 1 else f"Restarts {tasks}, {first}."
 
 
-#: Flags of ``service update`` that leave tasks as they are.
+#: Flags of ``service update`` that do not restart tasks.
 _NO_RESTART = (
     "label-",
     "update-",
@@ -178,12 +178,12 @@ _NO_RESTART = (
     "no-resolve-image",
     "replicas",
 )
-#: Flags about sending, and flags that have sentences of their own.
+#: Command options, and flags that get their own line in the plan.
 _NOT_LISTED = frozenset({"image", "replicas", "force", "detach", "quiet", "with-registry-auth", "no-resolve-image"})
 
 
 def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> PlanSummary:
-    """The plan as far as the flags tell it before the service's spec is read."""
+    """Builds the plan from the flags alone, before the service's spec is read."""
     options, name = request.options, request.name
     details: list[str] = []
     entrypoint = options.text("entrypoint") or " ".join(service.command if service is not None else ())
@@ -220,7 +220,7 @@ def _replicas(options: OptionSet) -> int | None:
 
 
 def _failure_facts(config: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
-    """Tells what happens if new tasks fail."""
+    """Describes what happens if new tasks fail."""
     action = config.failure_action if config is not None else "pause"
     descriptions = {
         "pause": "the update pauses at the first failed task; a rollback undoes it",
@@ -322,12 +322,12 @@ def undo_scale(request: ServiceScale, compiled: Compiled, snapshot: Snapshot) ->
 
 
 def undo_rollback(request: ServiceUpdate | ServiceRollback, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Rolls back once more: the engine swaps the two specs that it has."""
+    """Rolls back again: the engine swaps the current and previous specs."""
     return Undo(ServiceRollback(name=request.name), "undoes the rollback")
 
 
 def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Updates to the values before; rolls back where no flag can express them."""
+    """Restores the previous values with an update, or rolls back if no flag can express them."""
     if request.options.flag("rollback"):
         return undo_rollback(request, compiled, snapshot)
     target = next(iter(compiled.changed), None)

@@ -1,5 +1,7 @@
-"""``--publish``: short and long form to the engine's port configs and back (docker/cli ``opts/swarmopts/port.go``,
-docker/go-connections ``nat``)."""
+"""Converts ``--publish`` between its short and long forms and the engine's port configs.
+
+Follows docker/cli ``opts/swarmopts/port.go`` and docker/go-connections ``nat``.
+"""
 
 from __future__ import annotations
 
@@ -122,7 +124,7 @@ def _range(text: str, what: str) -> tuple[int, int]:
 
 
 def show_port(port: Any) -> str:
-    """Writes a port config as ``8080:80``, in long form where it is in host mode."""
+    """Formats a port config as ``8080:80``, or in long form for host mode."""
     target, published = port.get("TargetPort", 0), port.get("PublishedPort", 0)
     protocol = port.get("Protocol", "tcp")
     if port.get("PublishMode", "ingress") == "ingress":
@@ -148,7 +150,7 @@ class PortPart:
         sub(build.spec, "EndpointSpec")["Ports"] = [dict(port) for ports in flag_values["publish"] for port in ports]
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Takes out by target port, protocol and mode; adds what was not there before."""
+        """Removes by target port, protocol and mode; adds ports that were not published before."""
         endpoint = sub(build.spec, "EndpointSpec")
         before = {_port_key(port): port for port in reversed(endpoint.get("Ports") or [])}
         removed = [_removal_key(port) for ports in flag_values.get("publish-rm", ()) for port in ports]

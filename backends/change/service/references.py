@@ -1,5 +1,7 @@
-"""Networks, secrets and configs of a service: named in flags, by ID in the spec (docker/cli ``opts/network.go``,
-``opts/swarmopts``). Their IDs are looked up when the command is compiled."""
+"""A service's networks, secrets and configs, which flags refer to by name and the spec by ID.
+
+IDs are resolved when the command is compiled. Follows docker/cli ``opts/network.go`` and ``opts/swarmopts``.
+"""
 
 from __future__ import annotations
 
@@ -18,13 +20,15 @@ _LONG = re.compile(r"[0-9A-Za-z_]+=[0-9A-Za-z_]+(,[0-9A-Za-z_]+=[0-9A-Za-z_]+)*"
 
 
 _SERVICE_KEYS = ("Target", "Aliases", "DriverOpts")
-#: Keys that only containers have, with those of the engine's JSON.
+#: Container-only keys, mapped to their fields in the engine's JSON.
 _ADDRESSES = {"ip": "IPv4Address", "ip6": "IPv6Address", "mac-address": "MacAddress"}
 
 
 def parse_attachment(value: str, for_container: bool = False) -> Spec:
-    """A network attachment whose target is still the name as typed. The addresses that only containers can have are
-    in it where it is the ``whole``. Raises ``BadValue``."""
+    """Parses a network attachment, keeping the target name as typed. Raises ``BadValue``.
+
+    Container-only addresses are included only with ``for_container``.
+    """
     if not _LONG.search(value):
         return {"Target": value}
     attachment: Spec = {"Target": ""}
@@ -68,7 +72,7 @@ def _priority(text: str) -> int:
 
 
 def show_attachment(attachment: Any) -> str:
-    """An attachment as a name, or in long form where it has more."""
+    """Formats an attachment as a name, or in long form if it has options."""
     fields = [f"alias={alias}" for alias in attachment.get("Aliases") or ()]
     fields += [f"driver-opt={k}={v}" for k, v in (attachment.get("DriverOpts") or {}).items()]
     fields += [f"{key}={attachment[name]}" for key, name in _ADDRESSES.items() if attachment.get(name)]
@@ -90,7 +94,7 @@ class NetworkPart:
         build.networks += map(dict, flag_values.get("network-add", ()))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Each by name; old specs have them outside the task template."""
+        """Returns the networks by name; old specs store them outside the task template."""
         attachments = nested(spec, "TaskTemplate", "Networks") or spec.get("Networks") or ()
         return {
             "network": [show_attachment({**n, "Target": networks.get(n["Target"], n["Target"])}) for n in attachments]
@@ -163,7 +167,7 @@ class ReferencePart:
         self._add(build, flag_values[self.flag])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Takes out by name, then adds. A config that a credential spec needs stays."""
+        """Removes by name, then adds. Keeps a config that a credential spec needs."""
         removed = flag_values.get(f"{self.flag}-rm", ())
         before = build.container.get(self._field) or ()
         kept = [ref for ref in before if ref.get(self.name) not in removed or ref.get("Runtime") is not None]
@@ -178,12 +182,12 @@ class ReferencePart:
                 message = f"duplicate {self.flag} target for {name} not allowed"
                 raise refuse(message, self.flag, f"another target, as source={name},target=NAME")
         pending = build.references[self.flag]
-        # Before those of a credential spec, which are looked up last.
+        # Insert before the credential spec's references, which are resolved last.
         at = sum(1 for reference in pending if "Runtime" not in reference)
         pending[at:at] = [{**reference, "File": dict(reference["File"])} for reference in references]
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Leaves out the config of a credential spec, which comes with that."""
+        """Omits the credential spec's config, which ``--credential-spec`` adds itself."""
         references = nested(spec, *CONTAINER, self._field) or ()
         return {self.flag: [self.show(reference) for reference in references if reference.get("File") is not None]}
 

@@ -1,4 +1,4 @@
-"""Parts of a service's spec that say how many tasks run, where, and how they log."""
+"""The parts of a service spec that set the mode, task count, placement and logging."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _MODES = {
     "replicated-job": "ReplicatedJob",
     "global-job": "GlobalJob",
 }
-#: Modes that a flag needs.
+#: The modes that each flag requires.
 _NEEDED_MODES = {
     "replicas": ("replicated", "replicated-job"),
     "replicas-max-per-node": ("replicated", "replicated-job"),
@@ -46,7 +46,7 @@ class ModePart:
         assign(sub(build.task, "Placement"), "MaxReplicas", max_per_node)
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Changes the numbers; a service keeps its mode."""
+        """Changes the replica counts; the mode itself cannot change."""
         if "replicas" in flag_values:
             mode = nested(build.spec, "Mode", "Replicated")
             if mode is None:
@@ -75,13 +75,13 @@ MODE = ModePart()
 
 
 class LogPart:
-    """``--log-driver`` with ``--log-opt``, which counts only beside it."""
+    """``--log-driver`` and ``--log-opt``; the latter has no effect without the former."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         name = last(flag_values, "log-driver")
         if name:
             options = (text.partition("=") for text in flag_values.get("log-opt", ()))
-            # A name alone takes its value from the environment, as with --env.
+            # A bare name takes its value from the environment, as with --env.
             environ = build.env.environ
             build.task["LogDriver"] = {"Name": name}
             assign(build.task["LogDriver"], "Options", {k: v if eq else environ.get(k, "") for k, eq, v in options})
@@ -104,7 +104,7 @@ LOG = LogPart()
 
 
 class PreferencePart:
-    """``--placement-pref``: a list in which the order counts."""
+    """``--placement-pref``: an ordered list."""
 
     _path = ("TaskTemplate", "Placement", "Preferences")
 
@@ -112,7 +112,7 @@ class PreferencePart:
         build.parent(self._path)["Preferences"] = _spread(flag_values["placement-pref"])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Takes out, then adds at the end."""
+        """Removes, then appends."""
         placement = build.parent(self._path)
         removed = flag_values.get("placement-pref-rm", ())
         kept = [p for p in placement.get("Preferences") or () if nested(p, "Spread", "SpreadDescriptor") not in removed]
@@ -139,13 +139,13 @@ class GenericResourcePart:
         assign(build.parent(self._path), "GenericResources", _resources(flag_values["generic-resource"]))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Adds, then takes out."""
+        """Adds, then removes."""
         reservations = build.parent(self._path)
         before = reservations.get("GenericResources") or []
         added, removed = flag_values.get("generic-resource-add", ()), flag_values.get("generic-resource-rm", ())
         present = {*map(_kind, before), *(text.partition("=")[0] for text in added)}
         for kind in removed:
-            # The CLI looks for a kind that it has just taken out, too.
+            # The CLI also fails on a kind that it has just removed.
             if kind not in present or removed.count(kind) > 1:
                 message = f"could not find generic-resource `{kind}` to remove it"
                 raise refuse(message, "generic-resource-rm", "one that the service has")

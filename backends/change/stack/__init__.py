@@ -1,1 +1,1 @@
-"""``docker stack``: the docker CLI reads the compose file, and what it would send becomes the plan."""
+"""``docker stack``: the docker CLI parses the compose file, and the requests that it would send become the plan."""

@@ -1,5 +1,8 @@
-"""What ``docker stack`` would send. The docker CLI reads the file: reads of its are passed on to the engine, writes are
-noted, and answered as if they had been made."""
+"""Records what ``docker stack`` would send.
+
+The docker CLI parses the file. Its reads are forwarded to the engine; its writes are recorded and get a simulated
+success response.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +36,9 @@ from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
 from backends.state.wording import listing
 
-#: Order of the writes: what is pruned frees its ports, and services need the rest.
+#: Order of the writes: pruning frees ports, and services depend on everything else.
 _ORDER = ("DELETE", "networks", "secrets", "configs", "services")
-#: Lines of the CLI that say nothing here.
+#: CLI output lines that are irrelevant here.
 _IGNORED_LINES = ("Since --detach=false was not specified", "In a future release, --detach=false")
 _NO_CLI = (
     "Stacks need the docker CLI on this machine: it reads the compose file",
@@ -44,14 +47,14 @@ _NO_CLI = (
 
 
 class _CliResponder:
-    """Answers one run of the docker CLI."""
+    """Responds to the requests of one docker CLI run."""
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
         self.writes: list[CliRequest] = []
         self._created: dict[str, list[Json]] = {"secrets": [], "configs": []}
         self.services: dict[str, Spec] = {}
-        """Services of the stack by their ID, as they are."""
+        """The stack's current services, by ID."""
         self._networks: dict[str, Spec] = {}
         self.kept_networks: dict[str, list[str]] = {}
         """How existing networks of the stack differ from the file, by name."""
@@ -64,7 +67,7 @@ class _CliResponder:
             if path == "/services":
                 self.services |= {one["ID"]: one for one in response or ()}
             if path == "/networks" and STACK_LABEL in call.path:
-                # The CLI skips the networks that it finds. Without them it sends what the file says about each.
+                # The CLI skips existing networks. Hiding them makes it send the file's definition of each.
                 self._networks |= {network["Name"]: network for network in response or ()}
                 return []
             if path.strip("/") in self._created:
@@ -90,18 +93,18 @@ class _CliResponder:
 
 
 def placeholder_id(call: CliRequest) -> str:
-    """Stands for the ID of what is going to be created."""
+    """Returns a placeholder for the ID of an object that is about to be created."""
     return f"new{call.path.removesuffix('/create')}/{as_object(call.body).get('Name', '')}"
 
 
 def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, ...]:
-    """The files of a deploy with their whole paths; ``-`` is standard input."""
+    """Returns the absolute paths of a deploy's compose files; ``-`` is standard input."""
     texts = [path for text in request.options.values("compose-file") for path in types.STRINGS.parse(text)]
     return tuple(text if text == "-" else env.absolute(folders.expand(text, env.environ)) for text in texts)
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker stack deploy``. Services without a difference are left out, except for jobs, which run again."""
+    """``docker stack deploy``. Skips unchanged services, except jobs, which run again."""
     cli, paths = docker_cli(env), compose_paths(request, env)
     if not cli:
         raise refuse(_NO_CLI[0], "", _NO_CLI[1])
@@ -119,7 +122,7 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
         result = await run_docker(cli, [*args, "--", request.name], responder, env, recorder.api_version, stdin)
     except OSError as error:
         raise refuse(f"The docker CLI cannot be run: {error.strerror or error}", "", cli) from error
-    # Its longer sentences are broken into lines, with an empty one behind them.
+    # The CLI wraps long messages and ends each with a blank line.
     lines = "\n".join(line for line in result.stderr.splitlines() if not line.startswith(_IGNORED_LINES))
     cli_messages = [text for text in dict.fromkeys(" ".join(t.split()) for t in re.split(r"\n\s*\n", lines)) if text]
     if result.code:
@@ -144,13 +147,13 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Notes the writes that change something."""
+    """Records the writes that change something."""
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
     listed = await recorder.list("/networks")
     networks = await _network_ids(recorder, listed, responder.writes)
 
-    # Specs by ID, as they are when the next write is sent.
+    # Specs by ID, as they will be when the next write is sent.
     services = {one["ID"]: as_object(one["Spec"]) for one in await recorder.list("/services")}
     taken = {
         "networks": {network["Name"] for network in listed},
@@ -203,7 +206,7 @@ async def _record_writes(
                 raise BadCommand(_redacted(replace(located, instead=instead)))
         write = after != before or _is_job(before)
         if kind == "service" and not write and _has_credentials(call):
-            # Stored credentials cannot be read. Missing ones may be why it does not run.
+            # Stored credentials cannot be read, and missing ones may be why the service is not running.
             write = not await _is_running(recorder, id)
             without_credentials += [] if write else [name]
         if kind == "service" and not write:
@@ -225,7 +228,7 @@ def _is_job(spec: Spec) -> bool:
 
 
 def _has_credentials(call: CliRequest) -> bool:
-    """With ``--with-registry-auth`` the CLI sends the header also for a registry to which nobody has logged in."""
+    """Checks for actual credentials: with ``--with-registry-auth``, the CLI sends the header even without a login."""
     try:
         auth = as_object(json.loads(base64.urlsafe_b64decode(call.headers.get("X-Registry-Auth", ""))))
     except ValueError:
@@ -234,7 +237,9 @@ def _has_credentials(call: CliRequest) -> bool:
 
 
 async def _is_running(recorder: Recorder, id: str) -> bool:
-    """Tells whether all tasks of a service run and its update is not paused; false if the engine does not count."""
+    """Checks that all of a service's tasks are running and its update is not paused; false if the engine reports no
+    counts.
+    """
     for service in await recorder.list(f"/services{query(filters=filters(id=[id]), status='true')}"):
         status = service.get("ServiceStatus")
         if status and nested(service, "UpdateStatus", "State") != "paused":
@@ -243,8 +248,10 @@ async def _is_running(recorder: Recorder, id: str) -> bool:
 
 
 async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[CliRequest]) -> dict[str, str]:
-    """The ID that the engine stores for each network that services name. ``host``, ``bridge`` and ``none`` have a swarm
-    ID that no list shows, and a file may name a network by its ID."""
+    """Returns the ID that the engine stores for each network that the services use.
+
+    ``host``, ``bridge`` and ``none`` have swarm IDs that no listing shows, and a file may refer to a network by ID.
+    """
     ids = {network["Name"]: network["Id"] for network in listed if network.get("Scope") == "swarm"}
     created = {nested(call.body, "Name") for call in writes if call.path == "/networks/create"}
     named = {one["Target"] for call in writes for one in nested(call.body, "TaskTemplate", "Networks") or ()}
@@ -255,7 +262,7 @@ async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Seque
 
 
 def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec], files: Sequence[ComposeFile]) -> None:
-    """Refuses a new service whose port is taken: the engine would, after networks and others were made."""
+    """Rejects a new service whose port is in use; the engine would do so only after other objects had been created."""
     name = str(body["Name"]).removeprefix(f"{request.name}_")
     errors = [
         replace(locate_cli_error(f"service {name}: {conflict.message}", files), instead=conflict.instead)
@@ -266,12 +273,14 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
 
 
 def _same_data(before: Spec, body: Spec) -> Spec:
-    """A secret or config that is there: only its labels can change."""
+    """Returns the updated spec of an existing secret or config, of which only the labels can change."""
     return before if (before.get("Labels") or {}) == (body.get("Labels") or {}) else {**body, "Data": None}
 
 
 def _without_new(after: Spec, networks: dict[str, str]) -> Spec:
-    """A spec without what is only being made: the engine would miss that, and can check the rest."""
+    """Returns the spec without references to objects that do not exist yet, so that the engine can validate the
+    rest.
+    """
     task, container = as_object(after.get("TaskTemplate")), as_object(nested(after, "TaskTemplate", "ContainerSpec"))
     existing = [one for one in task.get("Networks") or () if one["Target"] in networks.values()]
     files = {
@@ -286,14 +295,14 @@ def _redacted(error: FlagError) -> FlagError:
 
 
 async def swarm_id(lookup: Recorder) -> str:
-    """The ID of the swarm, by which its stacks are remembered."""
+    """Returns the swarm's ID, under which its stack deploys are stored."""
     return str(nested(await lookup.get("/info"), "Swarm", "Cluster", "ID") or "")
 
 
 async def remember(request: StackDeploy | StackRemove, engine: Lookup, env: CommandEnvironment) -> None:
-    """Keeps what a deploy left, for the next plan; forgets a stack that was removed."""
+    """Stores the result of a deploy for the next plan, or forgets a removed stack."""
     recorder = Recorder(engine)
-    with suppress(BackendError, OSError):  # it only tells more of the next plan
+    with suppress(BackendError, OSError):  # best effort: it only adds detail to the next plan
         swarm = await swarm_id(recorder)
         if isinstance(request, StackRemove):
             for name in request.names:
@@ -311,7 +320,7 @@ def _of_stack(name: str) -> str:
 
 
 async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker stack rm``: everything that bears the stack's label."""
+    """``docker stack rm``: removes everything that has the stack's label."""
     for name in request.names:
         count = 0
         for collection in ("services", "secrets", "configs", "networks"):

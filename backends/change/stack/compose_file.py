@@ -1,4 +1,4 @@
-"""A compose file as text: the lines that messages of the docker CLI are about, and values that it fills in silently."""
+"""Maps docker CLI errors to lines of a compose file, and finds values that the CLI fills in silently."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from backends.change.cli.flag_error import FilePosition, FlagError, did_you_mean
 from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 from backends.state.wording import listing
 
-#: Messages, and what their groups name: ``path`` is a dotted path, ``key`` and ``value`` stand below it, ``field`` is
-#: the path of a Go field below any service.
+#: Error patterns. ``path`` is a dotted path, ``key`` and ``value`` are located below it, and ``field`` is the path of a
+#: Go field below any service.
 _MESSAGES = (
     r"yaml: (?:unmarshal errors:\s+)?line (?P<line>\d+)",
     r"(?:\(root\)|(?P<path>\S+)) Additional property (?P<key>\S+) is not allowed",
@@ -34,19 +34,19 @@ _MESSAGES = (
     r"(?P<path>services\S*|networks\S*|volumes\S*|secrets\S*|configs\S*) ",
 )
 _VARIABLE = re.compile(r"\$(?:\$|(?P<bare>[_a-zA-Z]\w*)|\{(?P<name>[_a-zA-Z]\w*)(?P<more>[^}]*)\}?)")
-#: A variable that the file asks for, and what it says where that is missing.
+#: A missing required variable, and the file's message for it.
 _REQUIRED = re.compile(r'required variable (\w+) is missing a value: ?(.*)"[;.] you may need to escape', re.IGNORECASE)
-#: The value that has a ``$`` which starts no variable, as Go quotes it.
+#: The Go-quoted value that contains a ``$`` which starts no variable.
 _BAD_DOLLAR = re.compile(
     r'invalid interpolation format for (?P<path>\S+?):? "(?P<value>.*)"[;.] you may need', re.IGNORECASE
 )
 _ESCAPE_DOLLAR = "write $$ for a literal $, in quotes too"
-#: A key of a mapping, and one whose value is a block of the lines below it.
+#: A mapping key, and a key whose value is a block scalar.
 _KEY = re.compile(r"""(?<![\w.-])([\w.-]++)["']?: """)
 _BLOCK_KEY = re.compile(r"""(?P<indent>[ -]*+)["']?(?P<name>[\w.-]++)["']?: ++[|>]""")
-#: Messages about a value that may have come out of variables.
+#: Errors about a value that may come from variable interpolation.
 _VALUE_ERROR = re.compile(r"""invalid image reference|Does not match format|parsing its value|invalid size: ''""")
-#: Keys of a service, for the one that was meant.
+#: Service keys, for "did you mean" suggestions.
 _SERVICE_KEYS = (
     *("build", "cap_add", "cap_drop", "command", "configs", "container_name", "credential_spec", "depends_on"),
     *("deploy", "dns", "dns_search", "domainname", "entrypoint", "env_file", "environment", "expose", "extra_hosts"),
@@ -56,7 +56,7 @@ _SERVICE_KEYS = (
 )
 #: libyaml reads a large file many times faster.
 LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
-#: Characters that are shown of a line, and of a CLI message, which may repeat a whole value.
+#: Maximum characters shown of a line or a CLI message, which may quote a whole value.
 _MAX_SHOWN = 1000
 _MAX_WARNINGS = 50
 _TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
@@ -64,24 +64,24 @@ _TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
 
 @dataclass(frozen=True, slots=True)
 class ComposeFile:
-    """A compose file as it was read."""
+    """A compose file's path and text."""
 
     path: str
     text: str
 
     def position(self, node: yaml.Node) -> FilePosition:
-        """The place of a part of it."""
+        """Returns the position of a YAML node."""
         return self.at(node.start_mark.line + 1, node.start_mark.column)
 
     def at(self, line: int, column: int = 0) -> FilePosition:
-        """The place of a line, counted from 1."""
+        """Returns the position of a 1-based line."""
         shown = _without_secret_blocks(self.text.splitlines())
         lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in shown)
         return FilePosition(self.path, max(1, min(line, len(lines))), min(column, _MAX_SHOWN), lines)
 
 
 def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
-    """Hides the lines below ``PASSWORD: |``, which do not look secret when they are shown one by one."""
+    """Redacts the lines below ``PASSWORD: |``, which would not be recognized as secret on their own."""
     block_indent: int | None = None
     for line in lines:
         indent = len(line) - len(line.lstrip())
@@ -94,7 +94,7 @@ def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
 
 
 def locate_cli_error(message: str, files: Sequence[ComposeFile]) -> FlagError:
-    """An error of the docker CLI in its own words, with its line in the first file that has it."""
+    """Converts a docker CLI message to an error that points at the line in the first matching file."""
     text = " ".join(message.split()).removeprefix("Error: ")
     if len(text) > _MAX_SHOWN:
         text = f"{text[: _MAX_SHOWN // 2]}…{text[-_MAX_SHOWN // 2 :]}"
@@ -102,7 +102,7 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile]) -> FlagError:
         try:
             root = yaml.compose(file.text, LOADER)
         except yaml.MarkedYAMLError as error:
-            # Its place is exact; the CLI's line may be one off.
+            # The parser's position is exact; the CLI's line may be off by one.
             mark = error.problem_mark or error.context_mark
             if mark is not None and "yaml" in text:
                 position = file.at(mark.line + 1, mark.column)
@@ -129,7 +129,7 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile]) -> FlagError:
 
 
 def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
-    """Message and fix for a syntax error within a secret, of which the CLI's message may repeat a part."""
+    """Returns a message and fix for a syntax error inside a secret, since the CLI's message may quote part of it."""
     line = position.text[position.line - 1] if position.text else ""
     before = line[: position.column]
     if redacted_text(f"{before}x").endswith("x"):
@@ -142,7 +142,7 @@ def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
 
 
 def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -> FlagError | None:
-    """The error for a stray ``$`` in a value with a secret: the CLI's message repeats the whole value."""
+    """Returns the error for a stray ``$`` in a secret value, since the CLI's message quotes the whole value."""
     quoted = _BAD_DOLLAR.search(message)
     if quoted is None or root is None or _REQUIRED.search(message):
         return None
@@ -159,7 +159,7 @@ def _is_complete(use: re.Match[str]) -> bool:
 
 
 def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.ScalarNode, str]]:
-    """Each value with its key, which in a list may be that of ``KEY=value``, and its text without secrets."""
+    """Yields (key, node, redacted text) for each scalar. In a list, the key may come from ``KEY=value``."""
     if isinstance(node, yaml.ScalarNode):
         yield key, node, redacted_value(key, node.value)
     elif isinstance(node, yaml.MappingNode):
@@ -176,7 +176,7 @@ def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.S
 
 
 def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> FlagError:
-    """An error of a value that lacks its variables says so: the CLI tells only what became of it."""
+    """Rewrites an error caused by unset or empty variables to name them; the CLI reports only the resulting value."""
     required = _REQUIRED.search(error.message)
     names = [required[1]] if required else []
     if not required and error.file is not None and _VALUE_ERROR.search(error.message):
@@ -191,7 +191,7 @@ def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> Fla
 
 
 def _clean_message(text: str) -> str:
-    """The message without what its place says already."""
+    """Strips noise and the position prefix from a CLI message."""
     text = re.sub(r"^(?:failed to parse \S+: |yaml: |line \d+: |decoding failed due to .*?: )+", "", text)
     text = re.sub(r"rpc error: code = \w+ desc = ", "", text)
     text = re.sub(r"(cannot decode \S+) `.*`", r"\1", text)
@@ -209,7 +209,6 @@ def _syntax(error: yaml.MarkedYAMLError, file: ComposeFile) -> str:
 
 
 def _hint(named: Mapping[str, str], text: str) -> str:
-    """What would be right."""
     if "key" in named and "Additional property" in text:
         near = did_you_mean(named["key"], _SERVICE_KEYS if "path" in named else _TOP_KEYS)
         return near if near.startswith("did") else "leave it out: docker stack does not know it"
@@ -225,7 +224,7 @@ def _hint(named: Mapping[str, str], text: str) -> str:
 
 
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:
-    """The part of the file that a message names."""
+    """Returns the YAML node that a message refers to."""
     field = named.get("field") or named.get("field2")
     if field:
         return next(_each(root, ["services", "*", *field.split(".")]), None)
@@ -255,7 +254,7 @@ def _pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]
 
 
 def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
-    """The part at a dotted path, as far as the file goes, and the key that leads there. Names may have dots."""
+    """Follows a dotted path as far as the file allows, and returns the node and its key. Names may contain dots."""
     key = node
     while path:
         if isinstance(node, yaml.SequenceNode):
@@ -273,7 +272,7 @@ def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
 
 
 def _each(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
-    """Keys at a path of Go fields; ``*`` is any."""
+    """Yields the keys at a path of Go field names; ``*`` matches any key."""
     for key, value in _pairs(node):
         if path[0] == "*" or key.value.replace("_", "").lower() == path[0].replace("_", "").lower():
             if len(path) == 1:
@@ -292,7 +291,7 @@ def _scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
 
 
 def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
-    """Sentences on variables that are not set, and on empty values that the CLI fills from our environment."""
+    """Yields warnings about unset variables, and about empty values that the CLI fills from the environment."""
     warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]
     if len(warnings) > _MAX_WARNINGS:
@@ -313,7 +312,7 @@ def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterato
         for name, text in uses.items():
             if not name or name in environ:
                 continue
-            # Within a secret, what looks like a variable is often a part of the password.
+            # Inside a secret, what looks like a variable is often part of the password.
             is_whole = node.value in (f"${{{name}}}", f"{key}=${{{name}}}")
             may_name = text in visible or name == key or is_whole or (text[1] == "{" and is_secret_name(name))
             if has_warned and not may_name:
@@ -346,7 +345,7 @@ def _empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.No
 
 
 def filled_size(text: str, environ: Mapping[str, str]) -> int:
-    """The bytes of a value, with those of the variables that it names."""
+    """Returns the size of a value in bytes, including the variables that it references."""
     names = (match["bare"] or match["name"] for match in _VARIABLE.finditer(text))
     return len(text.encode(errors="replace")) + sum(len(environ.get(name, "")) for name in names if name)
 

@@ -1,7 +1,7 @@
-"""A compose file written from a running stack, so that deploying it changes nothing.
+"""Exports a running stack as a compose file whose deployment changes nothing.
 
-Each field is removed from a copy of the spec as it is written. What remains cannot be written and is reported, also if
-it is a field of a newer engine.
+Each field is removed from a copy of the spec as it is written. Whatever remains cannot be expressed and is reported,
+including fields from newer engines.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from backends.errors import NotFound
 from backends.model import STACK_LABEL
 from backends.quoting import command_line
 
-#: Fields of a container's spec that a compose file has under another name, with the same value.
+#: Container spec fields that map directly to a compose key.
 _COMPOSE_KEYS: Mapping[str, str] = {
     "Command": "entrypoint",
     "Args": "command",
@@ -53,17 +53,19 @@ _DEFAULT_POOL = "10.0.0.0/8"
 
 @dataclass(frozen=True, slots=True)
 class ExportedStack:
-    """A compose file, and files that it names."""
+    """A compose file and the files that it references."""
 
     text: str
     files: Mapping[str, bytes] = field(repr=False)
     """Content of its configs, by file name."""
     lost: Sequence[str] = ()
-    """What a compose file cannot say: ``Groups of web``."""
+    """Settings that a compose file cannot express: ``Groups of web``."""
 
     def write(self, path: Path) -> None:
-        """Writes them, readable for this user only. Raises ``OSError``, and ``FileExistsError`` before anything is
-        written."""
+        """Writes the files, readable only by this user.
+
+        Raises ``OSError``; ``FileExistsError`` is raised before anything is written.
+        """
         files = {path: self.text.encode()} | {path.parent / name: data for name, data in self.files.items()}
         for target in files:
             if target.exists():
@@ -74,14 +76,14 @@ class ExportedStack:
 
 
 async def compose_file(recorder: Recorder, stack: str) -> ExportedStack:
-    """Writes the file of a stack. Raises ``BackendError``, ``NotFound`` for a stack that is not there."""
+    """Exports a stack. Raises ``BackendError``, or ``NotFound`` if the stack does not exist."""
     specs = [as_object(service.get("Spec")) for service in await recorder.list("/services")]
     specs = [spec for spec in specs if nested(spec, "Labels", STACK_LABEL) == stack]
     if not specs:
         raise NotFound(f"Nothing found in stack: {stack}.", status=404)
     networks = await recorder.list("/networks")
     targets = {attached["Target"] for spec in specs for attached in nested(spec, "TaskTemplate", "Networks") or ()}
-    # No list shows the swarm's IDs of the predefined networks.
+    # No listing shows the swarm IDs of the predefined networks.
     for id in targets - {network["Id"] for network in networks}:
         with suppress(NotFound):
             networks.append(await recorder.get(f"/networks/{segment(id)}") | {"Id": id})
@@ -97,7 +99,7 @@ def export_stack(
     secrets: Iterable[Spec] = (),
     swarm: Spec | None = None,
 ) -> ExportedStack:
-    """The file of services, from all networks, configs and secrets of the swarm, and from its address pools."""
+    """Builds the compose file for the services, given the swarm's networks, configs, secrets and address pools."""
     objects = {item["ID"]: item["Spec"] for item in (*configs, *secrets)}
     writer = _Writer(stack, {network["Id"]: network for network in networks}, objects, swarm or {})
     # Services that have the stack's prefix come first, and so keep their keys.
@@ -128,7 +130,7 @@ _Dumper.add_representer(str, _Dumper.represent_str)
 
 
 def _escaped(value: Any) -> Any:
-    """A dollar begins a variable in the values of a compose file, not in its keys."""
+    """Escapes ``$``, which starts a variable in a compose file's values but not in its keys."""
     if isinstance(value, dict):
         return {key: _escaped(member) for key, member in value.items()}
     if isinstance(value, list):
@@ -146,7 +148,7 @@ def _take(source: Any, /, **fields: str) -> Spec:
 
 
 def _take_durations(source: Any, /, **fields: str) -> Spec:
-    """As ``_take``; a duration of zero is a value."""
+    """Like ``_take`` for durations; zero is kept."""
     values = {key: as_object(source).pop(name, None) for key, name in fields.items()}
     return {key: show_duration(value) for key, value in values.items() if value is not None}
 
@@ -168,7 +170,7 @@ def _remaining(value: Any, path: str = "") -> Iterator[str]:
 
 
 class _Writer:
-    """Writes services, and gathers what they need at the end of the file."""
+    """Writes services and collects the top-level sections that they need."""
 
     def __init__(self, stack: str, networks: Mapping[str, Spec], objects: Mapping[str, Spec], swarm: Spec) -> None:
         self._stack, self._networks, self._objects, self._swarm = stack, networks, objects, swarm
@@ -178,7 +180,7 @@ class _Writer:
             name: {} for name in ("services", "networks", "volumes", "configs", "secrets")
         }
         self.version = 9
-        """The lowest minor version of the file format that has all keys."""
+        """The lowest minor version of the file format that supports all keys used."""
         self.files: dict[str, bytes] = {}
         self.lost: list[str] = []
         self.comments: list[str] = []
@@ -187,13 +189,13 @@ class _Writer:
         return bool(nested(item, "Labels", STACK_LABEL) == self._stack)
 
     def _new_key(self, section: str, name: str) -> str:
-        """A free key that the schema allows; a name may be a template, such as ``data-{{.Task.Slot}}``."""
+        """Returns an unused key that the schema allows; a name may be a template, such as ``data-{{.Task.Slot}}``."""
         base = re.sub(r"[^A-Za-z0-9._-]+", "", name) or section
         keys = (base if number == 1 else f"{base}-{number}" for number in count(1))
         return next(key for key in keys if key not in self.sections[section])
 
     def _declare(self, section: str, name: str, definition: Spec | None) -> str:
-        """Declares an object at the end of the file, as external without a definition. Returns its key."""
+        """Declares a top-level object, as external if it has no definition. Returns its key."""
         identity = (section, repr((name, definition)))
         if identity not in self._keys:
             prefix = "" if definition is None else f"{self._stack}_"
@@ -203,13 +205,13 @@ class _Writer:
         return self._keys[identity]
 
     def _unique(self, values: Sequence[Any] | None, what: str) -> list[Any]:
-        """The schema allows no value twice in a list."""
+        """Removes duplicates, which the schema does not allow in a list."""
         unique = [value for index, value in enumerate(values or ()) if value not in (values or ())[:index]]
         self.lost += [f"repeated {what}"] if len(unique) != len(values or ()) else []
         return unique
 
     def add_service(self, spec: Spec) -> None:
-        """Writes a service, and takes its spec apart."""
+        """Writes a service, removing each written field from ``spec``."""
         name = spec.pop("Name")
         key = self._new_key("services", name.removeprefix(f"{self._stack}_"))
         if name != f"{self._stack}_{key}":
@@ -226,7 +228,7 @@ class _Writer:
             for port in nested(spec, "EndpointSpec", "Ports") or ()
         ]
         service = {
-            # Of an image that was set by hand the CLI would ask the registry again, and might get another digest.
+            # For a manually set image, the CLI would query the registry again and might get another digest.
             "image": label if label and with_tag(label) in (reference, reference.partition("@")[0]) else reference,
             **_take(container, **{ours: theirs for theirs, ours in _COMPOSE_KEYS.items()}),
             "environment": self._environment(container.pop("Env", None) or (), key),
@@ -259,7 +261,7 @@ class _Writer:
         self.lost += [f"repeated variables of {service}"] if len(last) != len(variables) else []
         if not any(variable == f"{name}=" for name, variable in last.items()):
             return list(last.values())
-        # The CLI replaces an empty value by the caller's variable of that name. No variable is called ``NAME=``.
+        # The CLI replaces an empty value with the caller's variable of that name, but no variable is named ``NAME=``.
         self.comments.append("NAME=: null keeps a variable empty; to give it a value, write NAME: value")
         parts = (variable.partition("=") for variable in last.values())
         return {name if value else name + equals: value or None for name, equals, value in parts}
@@ -297,7 +299,7 @@ class _Writer:
             if key in result:
                 self.lost.append(f"that {service} is attached to {name} twice")
             if service not in aliases and name not in _PREDEFINED:
-                # ``docker service update --network-add`` gives none; a deploy always does.
+                # ``docker service update --network-add`` adds no alias; a deploy always does.
                 self.lost.append(f"that {service} is not called so on {name}")
             options = _take(attached, driver_opts="DriverOpts")
             self.version = max(self.version, 13 if options else 0)
@@ -330,7 +332,7 @@ class _Writer:
         }
 
     def _may_be_assigned(self, text: str) -> bool:
-        """A subnet of the swarm's pool looks the same whether it was asked for or assigned."""
+        """Checks whether the subnet could come from the swarm's pool; requested and assigned subnets look the same."""
         subnet = ipaddress.ip_network(text, strict=False)
         pools = (
             ipaddress.ip_network(pool, strict=False) for pool in self._swarm.get("DefaultAddrPool") or [_DEFAULT_POOL]
@@ -382,21 +384,21 @@ class _Writer:
 
 
 def _has_custom_gateway(pool: Spec) -> bool:
-    """Docker gives the gateway the first address of the subnet."""
+    """Checks whether the gateway differs from Docker's default, the first address of the subnet."""
     if not pool.get("Gateway") or not pool.get("Subnet"):
         return False
     return bool(pool["Gateway"] != str(ipaddress.ip_network(pool["Subnet"], strict=False).network_address + 1))
 
 
 def _deploy(spec: Spec, task: Spec) -> Spec:
-    """How a service is run."""
+    """Builds a service's ``deploy`` section."""
     mode, counts = next(iter((spec.get("Mode") or {"Replicated": {}}).items()))
     counts = as_object(counts)
     replicas = counts.pop("Replicas" if mode == "Replicated" else "TotalCompletions", None)
     if counts.get("MaxConcurrent") == replicas:  # ``replicas`` of a job sets both
         counts.pop("MaxConcurrent", None)
     placement, restart = as_object(task.get("Placement")), task.get("RestartPolicy")
-    placement.pop("Platforms", None)  # they come with the image
+    placement.pop("Platforms", None)  # derived from the image
     endpoint = as_object(spec.get("EndpointSpec")).pop("Mode", None)
     resources = {key.lower(): _resources(nested(task, "Resources", key)) for key in ("Limits", "Reservations")}
     preferences = [_take(item.get("Spread"), spread="SpreadDescriptor") for item in placement.get("Preferences") or ()]

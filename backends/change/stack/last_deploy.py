@@ -1,4 +1,4 @@
-"""The last deploy of each stack from here: its command, and a digest of each value that it left."""
+"""Stores the last deploy of each stack from this machine: its command and a digest of each resulting value."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ from backends import folders
 from backends.change.service.changes import changes, fields
 from backends.change.spec import Spec
 
-#: Stacks of the demo, which leaves no files.
+#: Storage for the demo, which writes no files.
 _IN_MEMORY: dict[str, LastDeploy] = {}
 
 
 @dataclass(frozen=True, slots=True)
 class LastDeploy:
-    """A deploy that was made from here."""
+    """A deploy made from this machine."""
 
     line: str = ""
-    """The docker command, with whole paths."""
+    """The docker command, with absolute paths."""
     salt: str = ""
-    """Makes the digests of equal values differ from file to file."""
+    """Makes the digests of equal values differ between records."""
     values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """For each service a short digest of each value, by its path."""
 
     def manual_changes(self, name: str, before: Spec, after: Spec) -> frozenset[tuple[str, ...]]:
-        """The values that differ between two specs of a service, and are not as this deploy left them."""
+        """Returns the paths that differ between two specs of a service and were modified since this deploy."""
         digests = self.values.get(name)
         if digests is None:
             return frozenset()
@@ -42,7 +42,7 @@ class LastDeploy:
 
 
 def digest(salt: str, value: Any) -> str:
-    """Too short to tell what the value was, and long enough to tell that it is another one. Empty for no value."""
+    """Returns a digest too short to reveal the value but long enough to detect a change. Empty for ``None``."""
     text = json.dumps(value, sort_keys=True).encode()
     return "" if value is None else blake2b(text, key=salt.encode(), digest_size=4).hexdigest()
 
@@ -52,19 +52,19 @@ def _key(path: tuple[str, ...]) -> str:
 
 
 def deploy_record(line: str, specs: Mapping[str, Spec]) -> LastDeploy:
-    """The deploy that a command has made, with the specs of its services as they are stored now."""
+    """Builds the record of a deploy from its command and the stored specs of its services."""
     salt = uuid4().hex
     values = {name: {_key(path): digest(salt, v) for path, v in fields(spec).items()} for name, spec in specs.items()}
     return LastDeploy(line, salt, values)
 
 
 def load_deploy(state: str, swarm: str, stack: str) -> LastDeploy:
-    """The last deploy of a stack; an empty one where there was none."""
+    """Returns a stack's last deploy, or an empty record if there was none."""
     return _read(state).get(f"{swarm}/{stack}", LastDeploy())
 
 
 def save_deploy(state: str, swarm: str, stack: str, deploy: LastDeploy | None) -> None:
-    """Remembers a deploy, or forgets it. Raises ``OSError``."""
+    """Saves a deploy, or deletes the record if ``deploy`` is ``None``. Raises ``OSError``."""
     merged = {**_read(state), f"{swarm}/{stack}": deploy}
     records = {key: one for key, one in merged.items() if one is not None}
     if not state:

@@ -15,10 +15,10 @@ from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.stack.compose_file import LOADER, ComposeFile, filled_size, referenced_files
 
 MAX_FILE_BYTES = 1 << 20
-#: Linux starts no program with a longer argument or variable.
+#: Linux's limit for a single argument or environment variable.
 MAX_VALUE_BYTES = 128 << 10
 MAX_DEPTH = 64
-#: Keys, values, lists and mappings, and the bytes of their text, with every alias expanded.
+#: Limits on the number of YAML nodes and their total text size, with every alias expanded.
 MAX_NODES, MAX_EXPANDED_BYTES = 100_000, 8 << 20
 
 _USE_CONFIG = "put large content into a config or a secret"
@@ -54,7 +54,7 @@ def checked_file(path: str, content: bytes, environ: Mapping[str, str]) -> Compo
 
 
 def check_referenced_files(file: ComposeFile, folder: str) -> None:
-    """Raises ``BadCommand`` for a file that the CLI would read whole, and that is too large or has no end."""
+    """Raises ``BadCommand`` for a referenced file that is too large or endless, since the CLI would read all of it."""
     for node in referenced_files(file):
         path = os.path.join(folder, node.value)
         with contextlib.suppress(OSError, ValueError):  # the docker CLI reports a missing file
@@ -68,7 +68,7 @@ def check_referenced_files(file: ComposeFile, folder: str) -> None:
 
 
 def _measure(file: ComposeFile, environ: Mapping[str, str]) -> None:
-    """Reads the file as a stream of events, so without recursion, and stops at the first limit."""
+    """Parses the file as an event stream, without recursion, and raises at the first limit exceeded."""
     total = _Extent(0)
     parents: list[tuple[str | None, _Extent]] = []
     anchors: dict[str | None, _Extent] = {}

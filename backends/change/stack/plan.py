@@ -1,4 +1,4 @@
-"""Plans of ``docker stack``: what happens to each service, and the way back."""
+"""Plans and undo commands for ``docker stack``."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     facts = [("creates", listing(created, 8))] if created else []
     facts += [("labels", listing(updated, 8))] if updated else []
     counts = {fate: [one for one in outcomes if one.action is fate] for fate in DeployAction}
-    # The docker CLI prints this for each service, and gives us nothing but the text.
+    # The docker CLI prints this for each service, and the text is all that is available.
     notes = tuple(dict.fromkeys(text for text in compiled.warnings if "could not be accessed on a registry" in text))
     if not compiled.writes:
         return PlanSummary(
@@ -76,7 +76,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def deployed(request: StackDeploy, compiled: Compiled) -> str:
-    """The result of a deploy, after the stack's name."""
+    """Returns the result of a deploy, as a phrase that follows the stack's name."""
     if not compiled.ignored:
         return "deployed" if compiled.writes else "is as the file says; nothing changes"
     names = listing(compiled.ignored)
@@ -86,7 +86,7 @@ def deployed(request: StackDeploy, compiled: Compiled) -> str:
 
 
 def _outcomes(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceChange]:
-    """What becomes of each service. One that no write is for is left alone: it is as the file says, or not in it."""
+    """Yields the outcome for each service. One without a write is unchanged: it matches the file or is not in it."""
     remaining = {s.id: s for s in snapshot.services.values() if s.stack == request.name}
     for step in compiled.writes:
         service = remaining.pop(step.path.split("/")[2], None) if step.method == "DELETE" else None
@@ -109,7 +109,7 @@ def _outcomes(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> I
 def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceChange:
     before, after = as_object(target.before), as_object(target.after)
     field_changes = changes(before, after)
-    # A value that only follows from others is in no row.
+    # Derived values get no row.
     shown = {change.label(network_names(snapshot)): change.path in target.manual_changes for change in field_changes}
     values = [
         replace(v, manually_changed=shown.get(v.what, False))
@@ -132,7 +132,7 @@ def _object_name(step: ApiCall) -> str:
 
 
 def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Rolls the changed services back; removes a stack that was not there."""
+    """Rolls back the changed services, or removes the stack if it is new."""
     if request.name not in snapshot.stacks:
         return Undo(StackRemove(names=(request.name,)))
     undo_requests: list[Request] = [ServiceRollback(name=t.name) for t in compiled.changed if t.kind == "service"]

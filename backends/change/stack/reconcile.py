@@ -1,4 +1,4 @@
-"""The spec that a deploy writes to a service: it differs from the stored one only where the file says otherwise."""
+"""Computes the spec that a deploy writes, which differs from the stored one only where the file requires it."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from backends.change.service.defaults import normalized
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.spec import Spec, as_object, nested, sub
 
-#: The label in which the CLI keeps the image as the file names it.
+#: The label in which the CLI stores the image name from the file.
 IMAGE_LABEL = "com.docker.stack.image"
-#: Lists whose order has no meaning. The CLI sorts most of them, differently from version to version.
+#: Lists whose order is irrelevant. The CLI sorts most of them, differently in each version.
 _UNORDERED = frozenset(
     {
         *("Env", "Mounts", "Secrets", "Configs", "Ulimits", "CapabilityAdd", "CapabilityDrop"),
@@ -23,13 +23,15 @@ _UNORDERED = frozenset(
 
 
 def reconciled_spec(before: Spec, posted: Spec, networks: Mapping[str, str], api_version: str = "") -> Spec:
-    """Returns ``posted`` as the engine would store it, or ``before`` itself if both mean the same. Parts that mean the
-    same are taken from ``before``, so that they restart no task. ``networks`` maps names to IDs."""
+    """Returns ``posted`` as the engine would store it, or ``before`` itself if the two are equivalent.
+
+    Equivalent parts are taken from ``before``, so that they restart no task. ``networks`` maps names to IDs.
+    """
     after = normalized(posted, api_version)
     task = sub(after, "TaskTemplate")
     for attachment in task.get("Networks", ()):
         attachment["Target"] = networks.get(attachment["Target"], attachment["Target"])
-    # The CLI sends platforms only if it has asked the registry.
+    # The CLI sends platforms only if it queried the registry.
     platforms = nested(before, "TaskTemplate", "Placement", "Platforms")
     if platforms and nested(before, *CONTAINER, "Image") == nested(after, *CONTAINER, "Image"):
         sub(task, "Placement")["Platforms"] = platforms
@@ -45,7 +47,7 @@ def _without_image_label(spec: Spec) -> Spec:
 
 
 def _comparable(path: Path, value: Any) -> Any:
-    """A normalized value without empty objects and without order that has no meaning."""
+    """Reduces a normalized value for comparison: drops empty objects and sorts unordered lists."""
     if isinstance(value, dict) and path[:1] != ("Mode",):
         members = {key: _comparable((*path, key), member) for key, member in value.items()}
         return {key: member for key, member in members.items() if member is not None} or None

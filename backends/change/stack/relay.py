@@ -1,4 +1,4 @@
-"""A private Docker socket for one run of the docker CLI: who opens it decides what each request is answered."""
+"""A private Docker socket for one run of the docker CLI; a caller-supplied handler responds to each request."""
 
 from __future__ import annotations
 
@@ -15,46 +15,47 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.errors import ApiError, BackendError
 from backends.transport.base import PrivateDirectory
 
-#: Variables that would lead the CLI elsewhere, or make it look for certificates.
+#: Variables that would point the CLI at another engine or make it look for certificates.
 _CONNECTION_VARIABLES = ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_API_VERSION")
 
 
 @dataclass(frozen=True, slots=True)
 class CliRequest:
-    """A request of the docker CLI."""
+    """An API request from the docker CLI."""
 
     method: str
     path: str
-    """Below the version prefix, with its query."""
+    """Without the version prefix, including the query string."""
     body: Json = field(default=None, repr=False)
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Registry credentials."""
 
 
 CliHandler = Callable[[CliRequest], Awaitable[Json]]
-"""Answers a request; raises ``BackendError``."""
+"""Responds to a request; raises ``BackendError``."""
 
 
 @dataclass(frozen=True, slots=True)
 class CliResult:
-    """How a run of the docker CLI ended."""
+    """The result of a docker CLI run."""
 
     code: int
     stderr: str
-    """What it wrote as errors and warnings."""
 
 
 def docker_cli(env: CommandEnvironment) -> str:
-    """The path of the docker CLI; empty where there is none."""
+    """Returns the path of the docker CLI; empty if it is not installed."""
     return shutil.which("docker", path=env.environ.get("PATH", "")) or ""
 
 
 async def run_docker(
     cli: str, args: Sequence[str], handler: CliHandler, env: CommandEnvironment, api_version: str, stdin: bytes = b""
 ) -> CliResult:
-    """Runs a docker command whose requests ``answer`` gets; ``given`` is its standard input. The command ends with this
-    call, and its socket is removed. Raises the ``BackendError`` that ``answer`` could not give as an engine's answer,
-    and ``OSError``."""
+    """Runs a docker command and passes its API requests to ``handler``.
+
+    The process and its socket do not outlive this call. Raises ``OSError``, and any ``BackendError`` from ``handler``
+    that is not an API error response.
+    """
     failed: list[BackendError] = []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -62,7 +63,7 @@ async def run_docker(
             writer.write(await _reply(reader, handler, api_version, failed))
             await writer.drain()
         except (asyncio.IncompleteReadError, ConnectionError):
-            pass  # the CLI has ended, or keeps a connection that it does not need
+            pass  # the CLI exited, or held an idle connection
         finally:
             writer.close()
 
@@ -100,7 +101,7 @@ async def run_docker(
 async def _reply(
     reader: asyncio.StreamReader, handler: CliHandler, api_version: str, failed: list[BackendError]
 ) -> bytes:
-    """Reads one request and answers it; the connection ends with it."""
+    """Reads one request and returns its response; the connection is then closed."""
     head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1")
     first, *lines = head.splitlines()
     method, target, _ = first.split(" ", 2)
@@ -132,7 +133,7 @@ async def _body(reader: asyncio.StreamReader, headers: Mapping[str, str]) -> byt
 
 
 def _http(status: int, value: Json = None, api_version: str = "") -> bytes:
-    """A whole answer. Without ``Connection: close`` the CLI would send its next request into a closed connection."""
+    """Builds an HTTP response. Without ``Connection: close``, the CLI would reuse the closed connection."""
     body = b"" if value is None else json.dumps(value).encode()
     size = "" if status == 204 else f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
     version = f"Api-Version: {api_version}\r\nOstype: linux\r\n" if api_version else ""

@@ -1,4 +1,4 @@
-"""``docker swarm``: what the engine would refuse, or do at a price."""
+"""Checks for ``docker swarm``: what the engine would reject, and what is risky."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def init(request: SwarmInit, snapshot: Snapshot, context: CheckContext) -> Itera
 
 
 def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
-    """Engines that cannot join; ``leave`` is the remedy for one that is in a swarm, empty where that is no matter."""
+    """Rejects engines that cannot join. ``leave`` is the fix for one already in a swarm; empty if that is allowed."""
     if snapshot.in_swarm and leave:
         yield error("This node is already part of a swarm.", "", leave)
     if snapshot.engine is not None and snapshot.engine.live_restore:

@@ -1,4 +1,4 @@
-"""``docker swarm``: from a request to what the CLI sends."""
+"""Compiles ``docker swarm`` requests into the API calls that the CLI makes."""
 
 from __future__ import annotations
 
@@ -194,7 +194,7 @@ async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> N
 
 
 async def probe(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Looks whether this node joined, left or was unlocked."""
+    """Checks whether this node has joined, left or been unlocked."""
     state = nested(await engine.call("GET", "/info"), "Swarm", "LocalNodeState")
     if step.path.startswith("/swarm/leave"):
         return WriteResult.DONE if state == "inactive" else WriteResult.NOT_YET

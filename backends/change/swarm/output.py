@@ -1,4 +1,4 @@
-"""Output of ``docker swarm``, fetched from the engine: join lines, unlock keys, the root certificate."""
+"""Fetches the output of ``docker swarm``: join commands, unlock keys and the root certificate."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from backends.quoting import command_line
 
 
 async def init(request: SwarmInit, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """Join lines for both roles, and the unlock key of a swarm that locks."""
+    """Returns the join commands for both roles, and the unlock key if autolock is on."""
     node = str(responses[-1] or "") if responses else ""
     commands = await _join_lines(node or await _own_node(engine), engine, ("worker", "manager"))
     return commands | (await _unlock_key(engine) if request.options.flag("autolock") else {})
 
 
 async def join(request: SwarmJoin, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """The role that the token gave."""
+    """Returns the role that the node joined with."""
     info = as_object(await engine.call("GET", "/info"))
     return {"role": "manager" if nested(info, "Swarm", "ControlAvailable") else "worker"}
 
@@ -27,19 +27,18 @@ async def join(request: SwarmJoin, compiled: Compiled, responses: Sequence[Any],
 async def join_token(
     request: SwarmJoinToken, compiled: Compiled, responses: Sequence[Any], engine: Lookup
 ) -> dict[str, str]:
-    """The join line of a role."""
+    """Returns the join command for a role."""
     return await _join_lines(await _own_node(engine), engine, (request.role,))
 
 
 async def unlock_key(
     request: SwarmUnlockKey, compiled: Compiled, responses: Sequence[Any], engine: Lookup
 ) -> dict[str, str]:
-    """The unlock key."""
     return await _unlock_key(engine)
 
 
 async def update(request: SwarmUpdate, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """The unlock key of a swarm that locks from now on."""
+    """Returns the unlock key if autolock was just turned on."""
     before = nested(as_object(compiled.targets[0].before), "EncryptionConfig", "AutoLockManagers")
     return await _unlock_key(engine) if request.options.flag("autolock") and not before else {}
 

@@ -53,7 +53,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
     )
 
 
-#: Rotations: (sentence, fact in the plan).
+#: Rotations: (message, fact row in the plan).
 _TOKEN = (
     "Creates a new one; the old one stops working at once.",
     ("ends", "lines with the old token in scripts and notes, and attempts to join that are under way"),
@@ -126,12 +126,11 @@ def update(request: SwarmUpdate, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def forces_new_cluster(request: SwarmInit) -> bool:
-    """Tells whether a manager goes on without the others."""
     return request.options.flag("force-new-cluster")
 
 
 def undo_init(request: SwarmInit, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Leaves the new swarm; managers that were cut off do not come back into it."""
+    """Leaves the new swarm. Managers dropped by ``--force-new-cluster`` cannot be restored."""
     if forces_new_cluster(request):
         return Undo(note="none: the other managers have to join again")
     return Undo(SwarmLeave(options=OptionSet.of(SwarmLeave.flags, {"force": ["true"]})))
@@ -146,7 +145,7 @@ def init(request: SwarmInit, snapshot: Snapshot, compiled: Compiled | None = Non
 
 
 def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
-    """A manager that goes on without the others."""
+    """``swarm init --force-new-cluster``."""
     others = sorted(n.name for n in snapshot.nodes.values() if n.manager is not None and n.id != snapshot.node_id)
     lines = [
         "This node becomes the only manager of the swarm, and decides alone from then on.",
@@ -170,5 +169,5 @@ def _autolock(on: bool) -> tuple[str, ...]:
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Nothing takes a rotation back."""
+    """A rotation cannot be undone."""
     return Undo(note="none: the engine does not reveal the previous one") if request.options.flag("rotate") else Undo()

@@ -29,7 +29,7 @@ def _rotated(what: str) -> Callable[[Request, Compiled], str]:
     return lambda request, _: f"has a new {what}" if request.options.flag("rotate") else "done"
 
 
-#: What all commands have in common that make, change or leave the membership of this engine.
+#: Options shared by the commands that change this engine's swarm membership.
 _OWN: Mapping[str, Any] = MappingProxyType({"look": compile.probe, "is_local": lambda *_: True})
 
 VERBS = (

@@ -1,4 +1,4 @@
-"""Cluster volumes: flags of ``docker volume create`` for volumes that the swarm asks a CSI driver for."""
+"""``docker volume create`` flags for cluster volumes, which the swarm provisions through a CSI driver."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _CHOICES = {
     "sharing": ("none", "readonly", "onewriter", "all"),
     "type": ("block", "mount"),
 }
-#: Flags that make a volume one of the cluster; the others only add to it.
+#: Flags that make a volume a cluster volume; the others only add details.
 _TRIGGER_FLAGS = (*_CHOICES, "group", "limit-bytes", "required-bytes")
 
 
@@ -43,7 +43,7 @@ CLUSTER = (
 
 
 def cluster_spec(options: OptionSet) -> Spec | None:
-    """The ``ClusterVolumeSpec`` of a request; ``None`` for a volume of one node."""
+    """Returns the ``ClusterVolumeSpec`` of a request, or ``None`` for a node-local volume."""
     if not any(name in options for name in _TRIGGER_FLAGS):
         return None
     text = {name: options.text(name, choices[0]) for name, choices in _CHOICES.items()}

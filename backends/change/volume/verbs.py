@@ -1,4 +1,4 @@
-"""``docker volume``: what is kept on one node, and is gone with it."""
+"""The ``docker volume`` commands. A local volume's data exists on one node only."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ from backends.state.relations import relations
 from backends.state.wording import listing, plural
 
 _NEEDS = frozenset({Kind.VOLUME, Kind.CONTAINER})
-#: The engine's mark of volumes that it named itself.
+#: The label that the engine puts on anonymous volumes.
 _ANONYMOUS = "com.docker.volume.anonymous"
-#: What Go's ``ParseBool`` takes.
+#: Values accepted by Go's ``ParseBool``.
 _TRUE, _FALSE = ("1", "t", "T", "true", "TRUE", "True"), ("0", "f", "F", "false", "FALSE", "False")
 
 
@@ -47,7 +47,7 @@ class VolumeCreate(Request):
     )
     argument_fields = ("name",)
     name: str = ""
-    """Empty lets the engine choose one."""
+    """If empty, the engine generates a name."""
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -145,12 +145,12 @@ def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) 
     volume = find_volume(snapshot, request.names[0]) if len(request.names) == 1 else None
     if volume is None or (volume.driver == "local" and not volume.options):
         return Undo(note="none: the data is gone")
-    # What lies behind a driver or a mount outlives the volume.
+    # Data behind a driver or a mount outlives the volume.
     return Undo(recreate_volume_request(volume), "with the data that its driver kept")
 
 
 def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:
-    """The request that makes such a volume once more."""
+    """Returns the request that recreates a volume like this one."""
     flag_values = {
         "driver": [volume.driver],
         "opt": [f"{key}={value}" for key, value in volume.options.items()],
@@ -160,19 +160,19 @@ def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:
 
 
 def _prunes_named(snapshot: Snapshot) -> bool:
-    """Engines before API 1.42 prune named volumes without being asked to."""
+    """Engines before API 1.42 always prune named volumes too."""
     return newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else "")
 
 
 def prune_exemption(volume: Volume) -> str:
-    """Why docker leaves a volume although nothing uses it, as a sentence part; empty where it does not."""
+    """Returns why docker never prunes this volume even if unused, as a sentence fragment; otherwise empty."""
     if volume.driver != "local":
         return f"its driver is {volume.driver}"
     return "it has driver options" if volume.options else ""
 
 
 def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
-    """Volumes of this node that no container and no service has, and that the flags select."""
+    """Returns this node's volumes that the flags select and that no container or service uses."""
     named = request.options.flag("all") or _prunes_named(snapshot) or request.filters.get("all", [""])[0] in _TRUE
     unused = (
         volume
@@ -199,7 +199,7 @@ def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | N
     return PlanSummary(title, tuple(lines))
 
 
-#: What all of them have in common.
+#: Settings shared by all volume verbs.
 _COMMON: Mapping[str, Any] = MappingProxyType({"needs": _NEEDS, "alone": True})
 
 VERBS = (

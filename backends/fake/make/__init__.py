@@ -1,1 +1,1 @@
-"""Builders of Engine JSON: each fills in a real engine's fields, so that scenarios hold only what matters."""
+"""Builders for Engine JSON. They fill in a real engine's fields, so scenarios specify only what matters."""

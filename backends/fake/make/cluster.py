@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from backends.fake.engine_json import Obj, hex_id, swarm_id
 from backends.fake.world import World
 
-#: Self-signed certificate, used for nothing else; only its two times are replaced.
+#: Self-signed certificate used nowhere else; only its validity dates are replaced.
 _CERTIFICATE = base64.b64decode(
     "MIIBfDCCASGgAwIBAgIUBLl3A1ox/UdaP1/VhhnewNgsckAwCgYIKoZIzj0EAwIwEzERMA8GA1UEAwwIc3dhcm0tY2EwHhcN"
     "MjYxMTI0MTAzODQ5WhcNMzYxMTIxMTAzODQ5WjATMREwDwYDVQQDDAhzd2FybS1jYTBZMBMGByqGSM49AgEGCCqGSM49AwEH"
@@ -30,7 +30,7 @@ def _root_certificate(since: float, until: float) -> str:
 
 
 def add_cluster(world: World, name: str, *, age: float = 41 * 86400.0, autolock: bool = False) -> Obj:
-    """Turns the world into a swarm whose root certificate ends in 61 days."""
+    """Turns the world into a swarm whose root certificate expires in 61 days."""
     trust = _root_certificate(world.now() - age, world.now() + 61 * 86400.0 + 3600)
     swarm: Obj = {
         "ID": swarm_id(f"cluster/{name}"),
@@ -65,6 +65,6 @@ def add_cluster(world: World, name: str, *, age: float = 41 * 86400.0, autolock:
 
 
 def join_tokens(seed: str) -> Obj:
-    """Returns two tokens of the right form that admit nobody."""
+    """Returns two well-formed dummy join tokens."""
     digest = hex_id(f"ca/{seed}", length=50)
     return {role: f"SWMTKN-1-{digest}-{swarm_id(f'{role}/{seed}')}" for role in ("Worker", "Manager")}

@@ -23,8 +23,10 @@ def network_json(
     ingress: bool = False,
     request: Obj | None = None,
 ) -> Obj:
-    """Returns a network as in listing and inspect, before endpoints and peers. ``given`` is the request, for its
-    further fields: more subnets, IPv6, IPAM."""
+    """Returns a network's list and inspect JSON, without endpoints and peers.
+
+    ``request`` supplies additional fields: more subnets, IPv6, IPAM.
+    """
     request = request or {}
     more = [dict(one) for one in ((request.get("IPAM") or {}).get("Config") or [])[1:]]
     config: Obj = {"Subnet": subnet} | ({"IPRange": ip_range} if ip_range else {})
@@ -71,7 +73,7 @@ def add_network(
     key: str = "",
     request: Obj | None = None,
 ) -> str:
-    """Adds a network of the whole swarm and returns its ID; an overlay gets the next free VNI."""
+    """Adds a swarm-scoped network and returns its ID. An overlay gets the next free VNI."""
     key = key or swarm_id(f"network/{name}")
     options = dict(options or {})
     if driver == "overlay":
@@ -101,7 +103,7 @@ def add_network(
 
 
 def allocate_balancer(world: World, network_id: str, node: str) -> None:
-    """Allocates the address of an overlay's load balancer: one on every node with a task on it, for ingress on all."""
+    """Allocates an overlay's load balancer address on a node. Nodes with a task on it need one; for ingress, all do."""
     if node and world.networks[network_id]["Driver"] == "overlay" and (network_id, node) not in world.balancers:
         address = world.address(network_id)
         if address:

@@ -126,7 +126,7 @@ def _amount(amount: tuple[float, int]) -> Obj:
 def add_service(
     world: World, service_spec: Obj, *, age: float = 0.0, updated: float | None = None, key: str = ""
 ) -> Obj:
-    """Adds a service with virtual addresses and published ports, without any task; times are seconds ago."""
+    """Adds a service with virtual IPs and published ports but no tasks. Times are in seconds ago."""
     key = key or swarm_id(f"service/{service_spec['Name']}/{len(world.services)}")
     service: Obj = {
         "ID": key,

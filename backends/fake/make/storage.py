@@ -37,7 +37,7 @@ def add_volume(
 
 
 def registry_digest(tag: str) -> str:
-    """What the registry has under a tag; the one of ``latest`` is newer than on the machines."""
+    """Returns the registry's digest for a tag. For ``latest`` it is newer than the one on the hosts."""
     newer = "/newer" if tag.endswith(":latest") else ""
     return f"sha256:{hex_id(f'digest/{tag}{newer}')}"
 

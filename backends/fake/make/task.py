@@ -108,7 +108,7 @@ def network_of_task(network: Obj) -> Obj:
 
 
 def task_name(world: World, task: Obj) -> str:
-    """Returns ``SERVICE.SLOT.ID``, or with the node's ID in the place of the slot for global services."""
+    """Returns ``SERVICE.SLOT.ID``; global services use the node ID instead of the slot."""
     service = world.services.get(task["ServiceID"])
     name = service["Spec"]["Name"] if service else "gone"
     return f"{name}.{task.get('Slot') or task.get('NodeID', '')}.{task['ID']}"
@@ -133,7 +133,7 @@ def set_state(
 
 
 def add_attachment(world: World, container_id: str, network_id: str, node: str, address: str) -> None:
-    """Adds the task by which swarmkit keeps the address of a container attached by hand to an overlay."""
+    """Adds the attachment task that swarmkit uses to hold a standalone container's overlay address."""
     key = world.new_id(f"attachment/{container_id}")
     host = world.hosts[node]
     allocate_balancer(world, network_id, node)

@@ -66,7 +66,7 @@ def write(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
         for member in tar:
             target = posixpath.join(path, member.name)
             if member.islnk():
-                # As the real engine does, it clears the place before it knows whether the link can be made.
+                # Like the real engine, remove the target before knowing whether the link can be created.
                 files.remove(target)
                 text = files.read(posixpath.join(path, member.linkname))
                 if text is None:

@@ -1,4 +1,4 @@
-"""Changes on one machine: containers, networks, volumes."""
+"""Handlers that change containers, networks and volumes on one host."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def unpause(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/containers/{id}/wait")
 async def wait(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Answers when the container has stopped, or is gone."""
+    """Responds once the container has stopped or been removed."""
     container = api.world.find_container(api.host, ref)
     for pause in itertools.repeat(0.1):
         if not container["State"]["Running"] or container["Id"] not in api.host.containers:
@@ -75,7 +75,7 @@ async def wait(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/containers/{id}/update")
 def update(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Sets the limits that are given; the engine takes empty ones for no change."""
+    """Sets the given limits; like the engine, treats empty values as unchanged."""
     container, body = api.world.find_container(api.host, ref), request.json()
     policy = body.pop("RestartPolicy", None) or {}
     container["HostConfig"].update({name: value for name, value in body.items() if value})

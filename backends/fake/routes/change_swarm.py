@@ -1,4 +1,4 @@
-"""Changes of the swarm: services, nodes, configs, secrets, the swarm itself."""
+"""Handlers that change services, nodes, configs, secrets and the swarm itself."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.fake.swarm import cluster
 def create_service(api: Api, request: HttpRequest) -> HttpResponse:
     spec = request.json()
     if not spec.get("Name"):
-        # The engine makes up a name, of an adjective and a scientist.
+        # The engine generates a name from an adjective and a scientist.
         spec["Name"] = f"quiet_hopper{len(api.world.services)}"
     spec.setdefault("Labels", {})
     spec["Mode"] = spec.get("Mode") or {"Replicated": {"Replicas": 1}}

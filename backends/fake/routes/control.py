@@ -1,4 +1,4 @@
-"""Control of the simulation by a bench or a test in another process, below ``/_fake/``; not part of the Engine API."""
+"""Endpoints under ``/_fake/`` for controlling the simulation from another process; not part of the Engine API."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ def reset(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/_fake/rate")
 def rate(api: Api, request: HttpRequest) -> HttpResponse:
-    """Sets the events a second of a synthetic world: ``?r=``."""
+    """Sets the events per second of a synthetic world: ``?r=``."""
     api.world.event_rate = float(request.query.get("r", "0"))
     return HttpResponse(204)
 
 
 @route("POST", "/_fake/flood")
 def flood(api: Api, request: HttpRequest) -> HttpResponse:
-    """Sets the lines a second of followed logs: ``?lines=``, 0 for their own pace."""
+    """Sets the lines per second of followed logs: ``?lines=``; 0 is their normal rate."""
     api.flood.rate = float(request.query.get("lines", "0"))
     return HttpResponse(204)
 
@@ -41,7 +41,7 @@ def flooded(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/_fake/flip")
 def flip(api: Api, request: HttpRequest) -> HttpResponse:
-    """Changes the state of one container now: ``?container=``; the time until the screen shows it is the delay."""
+    """Starts or stops a container (``?container=``), to measure how long the screen takes to show it."""
     container = api.world.find_container(api.host, request.query.get("container", ""))
     if container["State"]["Running"]:
         container_ops.die(api.world, api.host, container, 0)
@@ -62,8 +62,7 @@ def scale(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/_fake/machine")
 async def machine(api: Api, request: HttpRequest) -> HttpResponse:
-    """Returns a machine outside of the swarm, with an engine of its own: ``?name=&address=``; creates it if
-    necessary."""
+    """Returns the socket of a host outside the swarm (``?name=&address=``), creating the host if necessary."""
     name, address = request.query.get("name", ""), request.query.get("address", "")
     if not name:
         raise HttpError(400, "a machine needs a name")

@@ -74,7 +74,7 @@ class Pipe:
         self._reader = reader
         self._writer = writer
         self._tty = tty
-        # the headers wait for the first output, so that both leave in one segment, as a real engine's may
+        # Headers are held until the first output, so both go out in one segment, as they may with a real engine.
         self._out = [head]
 
     def write(self, data: bytes) -> None:
@@ -83,14 +83,14 @@ class Pipe:
             self._out.append(data if self._tty else struct.pack(">BxxxL", 1, len(data)) + data)
 
     async def flush(self) -> None:
-        """Sends the output; waits while the other side does not take it."""
+        """Sends the output; waits while the other side is not reading."""
         if self._out:
             self._writer.write(b"".join(self._out))
             self._out.clear()
             await self._writer.drain()
 
     async def read(self) -> bytes:
-        """Returns input; sends waiting output before."""
+        """Flushes pending output, then reads input."""
         await self.flush()
         return await self._reader.read(65536)
 
@@ -123,7 +123,7 @@ def files_of(api: Api, container: Obj) -> Files:
 
 
 async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int:
-    """Runs it to its end; returns the exit code."""
+    """Runs an exec to completion and returns its exit code."""
     profile = profile_of(container["Config"]["Image"])
     refused = refusal(execution, profile.shells, api.host.api)
     if refused is not None:
@@ -178,7 +178,7 @@ async def _dd(pipe: Pipe, files: Files, execution: Execution) -> int:
 
 
 async def _page(pipe: Pipe, name: str) -> int:
-    """Answers one HTTP request, as the simulated container's port does."""
+    """Serves one HTTP request, simulating the container's port."""
     received = b""
     while b"\r\n\r\n" not in received and (data := await pipe.read()):
         received += data
@@ -232,7 +232,7 @@ def _find(api: Api, ref: str) -> Execution:
 
 @route("POST", "/exec/{id}/start")
 def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
-    """Runs it on the connection of the request, which both sides then use for raw bytes."""
+    """Starts an exec on the request's connection, which then carries raw bytes."""
     execution = _find(api, ref)
     body = request.json()
     container = api.world.find_container(api.host, execution.container_id)

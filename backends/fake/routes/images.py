@@ -1,4 +1,4 @@
-"""Changes of images on one machine: pulling, tagging, removing."""
+"""Handlers that pull, tag and remove images on one host."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def tag(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("DELETE", "/images/{image}")
 def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Takes a tag off; the last one, or an ID, removes the image."""
+    """Removes a tag. Removing the last tag, or by ID, deletes the image."""
     image = _find(api.host, ref)
     tag = next((tag for tag in image["RepoTags"] if tag in (ref, f"{ref}:latest")), "")
     if tag and len(image["RepoTags"]) > 1:
@@ -105,7 +105,7 @@ def prune_builds(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/auth")
 def login(api: Api, request: HttpRequest) -> HttpResponse:
-    """Refuses, so that a try-out leaves no credentials behind."""
+    """Always refuses, so that trying the demo stores no credentials."""
     raise HttpError(401, "unauthorized: the simulated registries need no login")
 
 

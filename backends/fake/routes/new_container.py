@@ -14,7 +14,7 @@ _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quie
 
 @route("POST", "/containers/create")
 def create(api: Api, request: HttpRequest) -> HttpResponse:
-    """Creates a container with its networks, ports and volumes; the image has to be there."""
+    """Creates a container with its networks, ports and volumes. The image must be present."""
     world, host, body = api.world, api.host, request.json()
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
     if not any(_with_tag(image) in found["RepoTags"] for found in host.images.values()):

@@ -1,4 +1,4 @@
-"""Reads of one engine: ``/info`` and its like, containers, networks, volumes, images."""
+"""Read-only handlers of one engine: system information, containers, networks, volumes and images."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends.fake.rows import container_row, network_inspect, network_row, rows
 def containers(api: Api, request: HttpRequest) -> HttpResponse:
     filters = dict(request.filters())
     candidates = api.host.containers
-    # Hundreds of whole IDs are looked up: trying each on 10,000 containers would stall the events for a second.
+    # Clients look up hundreds of full IDs; matching each against 10,000 containers would stall events for a second.
     if (ids := set(filters.get("id", ()))) and ids <= candidates.keys():
         candidates = {id: obj for id, obj in candidates.items() if id in ids}
         del filters["id"]
@@ -135,7 +135,7 @@ def images(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("GET", "/images/{image}/history")
 def history(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Steps that a made-up Dockerfile could have had."""
+    """Returns the steps of a fictitious Dockerfile."""
     obj = _image(api, ref)
     steps = (('CMD ["serve"]', 0.0), ("COPY app /app", 0.2), ("RUN install packages", 0.5), ("ADD rootfs.tar /", 0.3))
     layers = [
@@ -163,7 +163,7 @@ def _image(api: Api, ref: str) -> Obj:
 
 @route("GET", "/_ping")
 def ping(api: Api, request: HttpRequest) -> HttpResponse:
-    """Returns ``OK``; the server adds a header with the API version to all answers."""
+    """Returns ``OK``; the server adds the API version header to every response."""
     node = api.world.nodes.get(api.host.node_id)
     state = "inactive" if node is None else f"active/{node['Spec']['Role']}"
     headers = {"Builder-Version": "2", "Cache-Control": "no-cache, no-store, must-revalidate", "Swarm": state}

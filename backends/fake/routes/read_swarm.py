@@ -1,4 +1,4 @@
-"""Reads of the swarm, from a manager."""
+"""Read-only handlers for swarm objects; they require a manager."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def task(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/distribution/{image}/json")
 def distribution(api: Api, request: HttpRequest, image: str) -> HttpResponse:
-    """Asks the registry, which here knows everything but ``nosuch``."""
+    """Queries the simulated registry, which has every image except ``nosuch``."""
     if "nosuch" in image:
         raise HttpError(404, f"manifest unknown: {image}")
     return json_response(

@@ -1,4 +1,4 @@
-"""Endless answers: events, logs, stats."""
+"""Streaming handlers: events, logs and stats."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.fake.stats import sample
 
 @route("GET", "/events")
 def events(api: Api, request: HttpRequest) -> Stream:
-    """Streams events: remembered ones since a time first, then new ones."""
+    """Streams events, replaying buffered ones after ``since`` first."""
     now = api.world.now()
     filters = request.filters()
     event_matches(filters, {"Type": "", "Action": "", "scope": "", "Actor": {"ID": "", "Attributes": {}}})

@@ -1,4 +1,4 @@
-"""Demo: the swarm of the design's screens, as it was at 14:32:07, with its past events."""
+"""The demo swarm at 14:32:07, with its event history."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from backends.wire import rfc3339
 
 
 def scene(world: World, *, live: bool) -> Scene:
-    """Creates the demo's world; ``living`` makes it change all the time."""
+    """Creates the demo world; with ``live`` it keeps changing."""
     add_infrastructure(world)
     add_services(world)
     populate(world)
@@ -27,7 +27,7 @@ def scene(world: World, *, live: bool) -> Scene:
 
 
 def _history(world: World) -> None:
-    """Adds the last half hour's events to the rings of their engines; times are seconds before 14:32:07."""
+    """Adds the last half hour of events to the engines' replay buffers. Times are seconds before 14:32:07."""
 
     def node(ago: float, name: str, **attributes: str) -> None:
         world.emit_past("node", "update", world.hosts[name].node_id, ago, {"name": name, **_dotted(attributes)})
@@ -69,7 +69,7 @@ def _dotted(attributes: dict[str, str]) -> dict[str, str]:
 
 
 def _container_history(world: World) -> None:
-    """Adds the containers' events, from their creation and their end, on each machine in order."""
+    """Adds the containers' start, exit and health events on each host, in order."""
     now = world.now()
     for host in world.hosts.values():
         events: list[tuple[float, str, dict[str, Any], dict[str, str]]] = []

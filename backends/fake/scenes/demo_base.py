@@ -1,4 +1,4 @@
-"""Base of the demo: machines, networks, configs, secrets, volumes, as in the design's screens."""
+"""Infrastructure of the demo: hosts, networks, configs, secrets and volumes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from backends.fake.world import World
 DAY = 86400.0
 HOUR = 3600.0
 MINUTE = 60.0
-#: Age in seconds of the loss of worker-5: 14:26:03 of 14:32:07.
+#: Seconds since worker-5 went down (14:26:03; the demo's time is 14:32:07).
 WORKER_5_DOWN = 364.0
 _WEAVE = (("Network", "weave"),)
 

@@ -1,4 +1,4 @@
-"""Fourteen services of the demo: three stacks, three alone, one global of each kind of port, one job."""
+"""The demo's fourteen services: three stacks and three standalone services, including global services and a job."""
 
 from __future__ import annotations
 

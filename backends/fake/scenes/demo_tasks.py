@@ -34,7 +34,7 @@ _RUNNING: list[tuple[str, int, str, float, str]] = [
     ("shop_web", 5, "worker-1", 369.0, "0kq8"),
     ("shop_web", 6, "worker-2", 9 * DAY, ""),
 ]
-#: Tasks that still count as running on worker-5, which nobody could tell to stop them.
+#: Tasks that still count as running on worker-5, which could not be told to stop them.
 _LOST = [
     ("observe_node-exporter", 0),
     ("shop_redis", 1),
@@ -59,7 +59,7 @@ def service_named(world: World, name: str) -> Obj:
 
 
 def populate(world: World) -> None:
-    """Adds tasks, their containers, containers made by hand, and the images of each machine."""
+    """Adds tasks, their containers, standalone containers, and each host's images."""
     own = next(k for k, n in world.networks.items() if n["Name"] == "myoverlaynetwork")
     for name, slot, node, age, head in _RUNNING:
         fixed = {own: _FIXED[name, slot]} if (name, slot) in _FIXED else {}
@@ -115,7 +115,7 @@ def populate(world: World) -> None:
 
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
-    """Adds a lost task, with an address in observe_metrics only: so the networks count as the design shows them."""
+    """Detaches a lost task from all networks but observe_metrics, to get the demo's intended address counts."""
     metrics = next(key for key, n in world.networks.items() if n["Name"] == "observe_metrics")
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]
     for network, host in list(world.balancers):
@@ -236,9 +236,9 @@ def _worker(world: World) -> None:
 
 
 def _standalone_containers(world: World) -> None:
-    """Adds containers without a service: seven exporters fill up observe_metrics, 27 of its 29 addresses.
+    """Adds standalone containers. Seven exporters bring observe_metrics to 27 of its 29 addresses.
 
-    They are on the default engine: containers attached by hand on other nodes are not in any listing.
+    They run on the default engine, because containers attached manually on other nodes appear in no listing.
     """
     metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
     node = "manager-1"
@@ -287,8 +287,7 @@ def _local(
     code: int | None = None,
     network: str = "bridge",
 ) -> None:
-    """Adds a plain container; ``last`` is the end of its address on the bridge, ``code`` the exit code of an ended
-    one."""
+    """Adds a standalone container. ``last`` is the last octet of its bridge address; ``code`` makes it exited."""
     host = world.hosts[node]
     net = next(n for n in host.networks.values() if n["Name"] == network)
     endpoint = endpoint_json(f"{node}/{name}", net, f"172.17.0.{last}/16" if last else "")

@@ -1,4 +1,4 @@
-"""Text that attacks: no name, label, error or log line here may reach a terminal uncleaned."""
+"""Scenario with hostile text: no name, label, error or log line here may reach a terminal unsanitised."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.fake.world import World
 
 
 def scene(world: World) -> Scene:
-    """Creates a swarm of one manager where everything is named by an attack."""
+    """Creates a single-manager swarm in which every name is an attack string."""
     add_cluster(world, "hostile")
     add_node(world, ATTACKS[4] + "mgr", "192.168.7.30", role="manager", leader=True, labels={ATTACKS[0]: ATTACKS[1]})
     host = next(iter(world.hosts.values()))

@@ -18,7 +18,7 @@ from backends.fake.rows import container_row, service_row
 from backends.fake.scenario import Scene
 from backends.fake.world import World
 
-#: A single manager: other nodes would be looked for over SSH, whose cost is not what is measured.
+#: A single manager: other nodes would trigger SSH connections and distort the measurement.
 _NODES = 1
 _BATCH_INTERVAL = 0.01
 """Seconds between two batches of events."""
@@ -54,7 +54,7 @@ def scene(world: World, count: int, rate: float) -> Scene:
 
 
 def _warm(world: World) -> None:
-    """Renders all rows once, so that a bench does not time this program instead of its client."""
+    """Pre-renders all rows, so that a benchmark measures the client and not the simulation."""
     now = world.now()
     rendered = world.rendered
     for key, container in world.hosts["node-1"].containers.items():
@@ -67,8 +67,7 @@ def _warm(world: World) -> None:
 
 
 def _service(world: World, n: int, network: Obj, replicas: int) -> None:
-    """Adds a service with its running tasks and their containers, without the allocator, which would look at all tasks
-    for each address."""
+    """Adds a service with running tasks and containers. Bypasses the allocator, which scans all tasks per address."""
     host = world.hosts["node-1"]
     stack = f"stack-{n % 20:02}"
     name = f"{stack}_svc-{n:04}"
@@ -159,7 +158,7 @@ class _Events:
             now = loop.time()
             owed += (now - last) * self._world.event_rate
             last = now
-            # after a stall the missed events are skipped: a bench wants a rate, not a burst
+            # Events missed during a stall are skipped: a benchmark needs a steady rate, not a burst.
             for _ in range(min(int(owed), int(self._world.event_rate) or 1)):
                 self._emit_event()
             owed -= int(owed)

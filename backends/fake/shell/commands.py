@@ -1,5 +1,7 @@
-"""Commands of the simulated shell, and their common state. Each takes that state, its arguments and its input, and
-returns an exit code and its output."""
+"""Commands of the simulated shell and their shared state.
+
+Each takes the state, its arguments and its input, and returns an exit code and its output.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +61,7 @@ class ShellState:
         return posixpath.normpath(posixpath.join(self.cwd, path))
 
     def format_error(self, text: str) -> str:
-        """Words an error of the shell itself."""
+        """Formats an error from the shell itself."""
         return f"bash: {text}\n" if self.name == "bash" else f"{self.name}: {text}\n"
 
     def processes(self) -> list[tuple[int, str, str]]:

@@ -1,4 +1,4 @@
-"""Files in a simulated container: enough to look around in, and written ones stay."""
+"""Minimal file system of a simulated container. Writes persist."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Files:
     def __init__(self, container: Obj, profile: Profile, hosts: Mapping[str, str]) -> None:
         self._tree: dict[str, str | None] = {"/": None}
         self.changed: dict[str, float] = {}
-        """Times of what was written from outside, in seconds since the epoch."""
+        """Modification times of files written from outside, in seconds since the epoch."""
         for name in _DIRECTORIES.split():
             self._tree[f"/{name}"] = None
         short = container["Config"]["Hostname"]
@@ -44,18 +44,17 @@ class Files:
                 self.make(target)
 
     def make(self, path: str) -> None:
-        """Creates a directory, with those above it."""
+        """Creates a directory and its parents."""
         while path not in ("/", ""):
             self._tree.setdefault(path, None)
             path = posixpath.dirname(path)
 
     def write(self, path: str, text: str) -> None:
-        """Writes a file, with the directories above it."""
+        """Writes a file, creating its parent directories."""
         self.make(posixpath.dirname(path))
         self._tree[path] = text
 
     def exists(self, path: str) -> bool:
-        """Tells whether there is a file or directory."""
         return path in self._tree
 
     def is_directory(self, path: str) -> bool:

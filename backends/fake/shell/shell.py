@@ -77,7 +77,7 @@ class LineReader:
 
     def _erase(self, text: bytearray, count: int) -> None:
         removed = text[len(text) - count :].decode("utf-8", "replace")
-        # a character of several bytes is deleted as a whole
+        # Delete a multi-byte character as a whole.
         while text and count and text[len(text) - count] & 0xC0 == 0x80:
             count += 1
             removed = text[len(text) - count :].decode("utf-8", "replace")
@@ -146,7 +146,7 @@ class Shell:
                 return end.code
 
     def show(self, text: str) -> None:
-        """Writes text; a terminal turns each newline into two characters."""
+        """Writes text, translating LF to CRLF on a terminal."""
         data = text.encode("utf-8", "surrogateescape")
         self.terminal.write(data.replace(b"\n", b"\r\n") if self.session.tty else data)
 
@@ -166,7 +166,7 @@ class Shell:
 
     async def run_argv(self, argv: list[str]) -> int:
         """Runs one command that is split into words already. Raises ``Exit``."""
-        # no shell has read these words: a dollar sign in them is literal
+        # No shell has parsed these arguments, so dollar signs are literal.
         self.code, text = await self._command([word.replace("$", _LITERAL) for word in argv], "")
         self.show(text)
         return self.code

@@ -12,7 +12,7 @@ from backends.fake.world import FakeHost, World
 
 
 def check_version(obj: Obj, version: str) -> None:
-    """Raises ``HttpError`` if ``thing`` was changed meanwhile: 500, there is no status of its own."""
+    """Raises ``HttpError`` 500 if ``obj`` was modified concurrently; Docker has no specific status for this."""
     if not version.isdigit():
         raise HttpError(400, f"invalid version '{version}': strconv.ParseUint: parsing \"{version}\": invalid syntax")
     if int(version) != obj["Version"]["Index"]:
@@ -118,7 +118,7 @@ def leave_swarm(world: World, host: FakeHost, *, force: bool) -> None:
 
 
 def join_swarm(world: World, orchestrator: Orchestrator, host: FakeHost, body: Obj) -> None:
-    """Makes a plain engine a node. Raises ``HttpError`` in the engine's words."""
+    """Joins a standalone engine to the swarm. Raises ``HttpError`` with the engine's messages."""
     if host.node_id:
         raise HttpError(
             503,
@@ -176,7 +176,7 @@ def make_node(world: World, host: FakeHost, role: str, availability: str) -> Obj
 
 
 def unlock_swarm(world: World, host: FakeHost, body: Obj) -> None:
-    """Unlocks a manager. Raises ``HttpError`` in the engine's words (20.10 and 28.5)."""
+    """Unlocks a manager. Raises ``HttpError`` with the engine's messages (20.10 and 28.5)."""
     if host.info.get("Swarm", {}).get("LocalNodeState") != "locked":
         raise HttpError(409, "swarm is not locked")
     if body.get("UnlockKey") != world.unlock_key:
@@ -185,7 +185,7 @@ def unlock_swarm(world: World, host: FakeHost, body: Obj) -> None:
 
 
 def update_swarm(world: World, spec: Obj, query: dict[str, str]) -> None:
-    """Stores the swarm's spec; rotates join tokens where asked."""
+    """Stores the swarm's spec and rotates the join tokens if requested."""
     cluster = world.cluster
     if cluster is None:
         raise HttpError(503, "This node is not part of a swarm")

@@ -1,4 +1,4 @@
-"""Simulated swarmkit: keeps as many tasks as services ask for, and takes each through its states."""
+"""Simulated swarmkit: maintains the desired number of tasks and moves each through its states."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ class Orchestrator:
     def __init__(self, world: World) -> None:
         self.world = world
         self.watchers: dict[str, Done] = {}
-        """Callbacks by task ID: called once, when that task runs or has failed; a rollout waits this way."""
+        """Callbacks by task ID, called once when the task is running or has failed. Rollouts wait on these."""
 
     # -- services ------------------------------------------------------------------------------------------
 
     def create(self, spec: Obj) -> Obj:
-        """Creates a service. Raises ``HttpError`` in the engine's words."""
+        """Creates a service. Raises ``HttpError`` with the engine's messages."""
         world = self.world
         name = spec.get("Name", "")
         for service in world.services.values():
@@ -149,7 +149,7 @@ class Orchestrator:
         return task
 
     def _after(self, delay: float, task: Obj, step: Callable[[], None]) -> None:
-        """Runs ``step`` later, unless the task is gone or was told to stop meanwhile."""
+        """Runs ``step`` later, unless the task has been removed or told to stop by then."""
 
         def due() -> None:
             if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready", "complete"):
@@ -161,7 +161,7 @@ class Orchestrator:
         return self.world.services[task["ServiceID"]]
 
     def reschedule(self) -> None:
-        """Places pending tasks anew, since a node has changed."""
+        """Schedules pending tasks again after a node has changed."""
         for task in list(self.world.tasks.values()):
             if task["Status"]["State"] == "pending" and task["DesiredState"] in ("running", "ready"):
                 self._after(0.1, task, lambda t=task: self._place(t, 0.0))  # type: ignore[misc]
@@ -269,7 +269,7 @@ class Orchestrator:
             watcher(task)
 
     def on_container_exit(self, container: Obj) -> None:
-        """Ends the task of a container that ended by itself or by a user's command."""
+        """Ends the task of a container that exited or was stopped by a user."""
         task = self.world.tasks.get(container["Config"]["Labels"].get("com.docker.swarm.task.id", ""))
         if task is None or task["DesiredState"] != "running" or task["Status"]["State"] in ENDED:
             return
@@ -338,7 +338,7 @@ class Orchestrator:
                 container_ops.remove(self.world, host, host.containers[key])
 
     def prune_history(self, service: Obj, slot: int) -> None:
-        """Keeps five past tasks a slot, and their containers, as the default history limit does."""
+        """Removes a slot's old tasks and their containers beyond the history limit (5 by default)."""
         world = self.world
         limit = (world.cluster or {}).get("Spec", {}).get("Orchestration", {}).get("TaskHistoryRetentionLimit", 5)
         past = [

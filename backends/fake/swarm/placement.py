@@ -11,7 +11,7 @@ _CONSTRAINT = re.compile(r"^\s*([\w.\-]+)\s*(==|!=)\s*(.+?)\s*$")
 
 
 def satisfies(node: Obj, constraint: str) -> bool:
-    """Tells whether a node meets one constraint; none meets an unknown key, as in swarmkit."""
+    """Returns whether a node satisfies a constraint. As in swarmkit, an unknown key never matches."""
     match = _CONSTRAINT.match(constraint)
     if not match:
         return False
@@ -35,12 +35,12 @@ def satisfies(node: Obj, constraint: str) -> bool:
 
 
 def available(node: Obj) -> bool:
-    """Tells whether a node takes new tasks at all."""
+    """Returns whether a node accepts new tasks."""
     return bool(node["Status"]["State"] == "ready" and node["Spec"]["Availability"] == "active")
 
 
 def candidates(world: World, task: Obj) -> list[Obj]:
-    """Returns the nodes that may run a task, those with the fewest tasks of its service, then of any, first."""
+    """Returns the eligible nodes for a task, sorted by their number of tasks of its service, then of all services."""
     constraints = task["Spec"].get("Placement", {}).get("Constraints") or ()
     fit = [n for n in world.nodes.values() if available(n) and all(satisfies(n, c) for c in constraints)]
     active = [t for t in world.tasks.values() if t["DesiredState"] in ("running", "ready") and t is not task]
@@ -54,7 +54,7 @@ def candidates(world: World, task: Obj) -> list[Obj]:
 
 
 def refusal(world: World, task: Obj) -> str:
-    """Explains why there is no node, in swarmkit's words (``manager/scheduler/pipeline.go``)."""
+    """Returns swarmkit's "no suitable node" message (``manager/scheduler/pipeline.go``)."""
     constraints = task["Spec"].get("Placement", {}).get("Constraints") or ()
     nodes = list(world.nodes.values())
     unavailable = sum(not available(n) for n in nodes)

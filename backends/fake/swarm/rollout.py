@@ -19,7 +19,7 @@ class Rollouts:
         self._failures: dict[str, int] = {}
 
     def update(self, service: Obj, spec: Obj, *, rollback: bool = False) -> None:
-        """Stores ``given`` and replaces the tasks that differ from it. Raises ``HttpError``."""
+        """Stores ``spec`` and replaces the tasks that differ from it. Raises ``HttpError``."""
         if next(iter(spec["Mode"])) != next(iter(service["Spec"]["Mode"])):
             raise HttpError(501, "rpc error: code = Unimplemented desc = service mode change is not allowed")
         if spec["Name"] != service["Spec"]["Name"]:

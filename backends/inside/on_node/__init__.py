@@ -1,1 +1,1 @@
-"""Runs on the nodes, on a Python as old as 3.6 and without any library: imports nothing but its own modules."""
+"""The network probe. Runs on the nodes under Python 3.6 or later, without third-party or project imports."""

@@ -1,4 +1,4 @@
-"""Catches packets in the networks of containers, as long as somebody asks for more."""
+"""Captures packets in container namespaces for as long as the client renews its lease."""
 
 import binascii
 import select
@@ -12,20 +12,20 @@ from typing import Any
 from backends.inside.on_node.hearing import attach
 from backends.inside.on_node.places import enter
 
-#: Of linux/if_ether.h (only this protocol shows packets that leave, too), asm/socket.h and linux/if_packet.h.
+#: From linux/if_ether.h (only ETH_P_ALL also shows outgoing packets), asm/socket.h and linux/if_packet.h.
 _ETH_P_ALL, _SO_TIMESTAMPNS, _SO_RCVBUFFORCE, _SOL_PACKET, _PACKET_STATISTICS = 3, 35, 33, 263, 6
-#: Bytes that wait in the kernel for each container while nobody reads.
+#: Kernel receive buffer per container, in bytes.
 _BUFFER_SIZE = 4 << 20
-#: Seconds between two parts where there are packets, and where there are none.
+#: Seconds between chunks, with and without packets.
 _BUSY_INTERVAL, _IDLE_INTERVAL = 0.1, 0.25
-#: Seconds between two looks while packets come, and packets that are read of one container then: more are missed, so
-#: that a flood takes a part of one core at most.
+#: Seconds between polls while packets arrive, and packets read per container and poll. The rest are dropped, so that a
+#: flood uses only a fraction of one core.
 _POLL_INTERVAL, _BATCH_SIZE = 0.02, 500
-#: Number of the container, way, nanoseconds since the epoch, length of the bytes that follow.
+#: Container index, direction, nanoseconds since the epoch, length of the data that follows.
 RECORD = struct.Struct("<HBQH")
 _OUTGOING, _INCOMING, _LOCAL = 0, 1, 2
 
-#: Instructions of the kernel's packet filter (linux/filter.h).
+#: Classic BPF opcodes (linux/filter.h).
 _CODES = {
     "byte": 0x30,
     "half": 0x28,
@@ -37,14 +37,14 @@ _CODES = {
     "has": 0x45,
     "keep": 0x06,
 }
-#: Of packets with a port: mark, instruction, its value, and the marks where it goes on if it holds and if not.
+#: Filter for one port. Each line: label, instruction, operand, and the labels to jump to if true and if false.
 _WITH_PORT = (
     ("", "byte", 0, "", ""),
     ("", "mask", 0xF0, "", ""),
     ("", "is", 0x60, "six", ""),
     ("", "is", 0x40, "", "drop"),
     ("", "half", 6, "", ""),
-    ("", "has", 0x1FFF, "drop", ""),  # a later piece of a packet has no ports
+    ("", "has", 0x1FFF, "drop", ""),  # later fragments have no ports
     ("", "header", 0, "", ""),
     ("", "byte", 9, "", ""),
     ("", "is", 1, "icmp", "protocol"),
@@ -57,7 +57,7 @@ _WITH_PORT = (
     ("", "is", "port", "all", ""),
     ("", "behind", 2, "", ""),
     ("", "is", "port", "all", "drop"),
-    ("icmp", "behind", 28, "", ""),  # the ports of the packet that it tells of
+    ("icmp", "behind", 28, "", ""),  # the ports of the quoted packet
     ("", "is", "port", "all", ""),
     ("", "behind", 30, "", ""),
     ("", "is", "port", "all", "drop"),
@@ -81,14 +81,16 @@ _leases = {}  # type: dict[str, float]
 
 
 def hold(name: str, seconds: float) -> "dict[str, Any]":
-    """Lets a capture go on for so many seconds; 0 ends it."""
+    """Extends a capture's lease by ``seconds``; 0 stops it."""
     _leases[name] = time.monotonic() + seconds
     return {}
 
 
 def build_filter(port: int, protocol: str, snaplen: int) -> "list[tuple[int, int, int, int]]":
-    """Returns the kernel's filter for the IP packets of a port, 0 for all, that keeps ``most`` bytes of each. What ICMP
-    tells of such packets is among them."""
+    """Returns a BPF program that keeps ``snaplen`` bytes of each IP packet of a port (0 for all).
+
+    ICMP errors about such packets are included.
+    """
     lines = _WITH_PORT if port else _ANY
     labels = {line[0]: at for at, line in enumerate(lines)}
     first, second = {"tcp": (6, 6), "udp": (17, 17)}.get(protocol, (6, 17))
@@ -107,14 +109,14 @@ def _listen(namespace: str, program: "list[tuple[int, int, int, int]]") -> socke
     sock.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_SIZE)
     sock.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)
     try:
-        while True:  # what came before the filter
+        while True:  # drain packets that arrived before the filter was attached
             sock.recv(1)
     except BlockingIOError:
         return sock
 
 
 def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]") -> "dict[str, Any]":
-    """Writes parts as ``answers.Caught`` until ``hold`` was not called for too long."""
+    """Writes ``responses.CaptureChunk`` objects until the lease set by ``hold`` expires."""
     name, program = request["name"], build_filter(request["port"], request["protocol"], request["most"])
     sockets, problems = {}, {}  # type: dict[socket.socket, int], dict[str, str]
     for number, namespace in enumerate(request["places"]):
@@ -129,7 +131,7 @@ def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]"
             records = []  # type: list[bytes]
             select.select(list(sockets), [], [], _IDLE_INTERVAL)
             while True:
-                now = time.time()  # whatever came before is in this part
+                now = time.time()  # all earlier packets are in this chunk
                 for sock, number in sockets.items():
                     _read(sock, number, request["most"], records)
                 left = last + _BUSY_INTERVAL - time.monotonic()
@@ -149,7 +151,7 @@ def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]"
 
 
 def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]") -> None:
-    """Takes what waits, with the kernel's own times."""
+    """Appends queued packets to ``records``, with kernel timestamps."""
     for _ in range(_BATCH_SIZE):
         try:
             data, extra, _flags, sender = sock.recvmsg(snaplen, 64)
@@ -160,14 +162,14 @@ def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]"
         direction = _OUTGOING if sender[2] == socket.PACKET_OUTGOING else _INCOMING
         if sender[0] == "lo":
             if direction == _OUTGOING:
-                continue  # it shows each packet twice
+                continue  # loopback shows each packet twice
             direction = _LOCAL
         seconds, rest = struct.unpack_from("@ll", extra[0][2]) if extra else (int(time.time()), 0)
         records.append(RECORD.pack(number, direction, seconds * 1000000000 + rest, len(data)) + data)
 
 
 def _missed(sockets: "dict[socket.socket, int]") -> "dict[int, int]":
-    """Packets that the kernel dropped since the last look, by the number of the container."""
+    """Returns the packets that the kernel dropped since the last call, by container index."""
     counts = {}
     for sock, number in sockets.items():
         _all, dropped = struct.unpack("II", sock.getsockopt(_SOL_PACKET, _PACKET_STATISTICS, 8))

@@ -1,4 +1,4 @@
-"""Hears packets on the interfaces of the network that the thread is in, before and after the packet filter."""
+"""Sniffs packets in the thread's network namespace, before and after the firewall."""
 
 import ctypes
 import select
@@ -9,23 +9,23 @@ from collections.abc import Callable
 from typing import Any
 
 _ATTACH_FILTER = 26
-#: Instructions of the kernel's packet filter (linux/filter.h).
+#: Classic BPF opcodes (linux/filter.h).
 _BYTE, _HALF, _HEADER, _BYTE_BEHIND, _HALF_BEHIND, _WORD_BEHIND = 0x30, 0x28, 0xB1, 0x50, 0x48, 0x40
 _EQUAL, _BITS, _RETURN = 0x15, 0x45, 0x06
-#: Where they find the kind of a packet that any interface has sent or got.
+#: BPF offset of a packet's EtherType (SKF_AD_PROTOCOL), valid on any interface.
 _KIND = 0xFFFFF000
 _ALL, _IP, _IP6 = 3, 0x0800, 0x86DD
 _ESP, _UDP, _TCP = 50, 17, 6
 
 
 def attach(sock: socket.socket, program: "list[tuple[int, int, int, int]]") -> None:
-    """Lets the kernel drop what a filter does not want."""
+    """Attaches a BPF program to a socket."""
     buffer = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in program))
     sock.setsockopt(socket.SOL_SOCKET, _ATTACH_FILTER, struct.pack("@HP", len(program), ctypes.addressof(buffer)))
 
 
 def overlay_filter(port: int) -> "list[tuple[int, int, int, int]]":
-    """Returns the filter for packets of overlays: VXLAN on that port, and encrypted ones."""
+    """Returns the filter for overlay packets: VXLAN on ``port``, and ESP."""
     return [
         (_HALF, 0, 0, _KIND),
         (_EQUAL, 0, 9, _IP),
@@ -33,7 +33,7 @@ def overlay_filter(port: int) -> "list[tuple[int, int, int, int]]":
         (_EQUAL, 6, 0, _ESP),
         (_EQUAL, 0, 6, _UDP),
         (_HALF, 0, 0, 6),
-        (_BITS, 4, 0, 0x1FFF),  # a later piece of a packet has no ports
+        (_BITS, 4, 0, 0x1FFF),  # later fragments have no ports
         (_HEADER, 0, 0, 0),
         (_HALF_BEHIND, 0, 0, 2),
         (_EQUAL, 0, 1, port),
@@ -42,7 +42,7 @@ def overlay_filter(port: int) -> "list[tuple[int, int, int, int]]":
     ]
 
 
-#: Filter for the first packets of TCP connections, and for refusals.
+#: Filter for TCP SYN and RST packets.
 _SYN_OR_RST = [
     (_HALF, 0, 0, _KIND),
     (_EQUAL, 0, 5, _IP),
@@ -61,7 +61,7 @@ _SYN_OR_RST = [
 ]
 
 
-#: Filter for what ``sending.mark`` sends, whatever else is on its way: it begins with ``dnet``.
+#: Filter for the packets of ``sending.mark``, whose payload starts with ``dnet``.
 _MARKED = [
     (_HALF, 0, 0, _KIND),
     (_EQUAL, 0, 9, _IP),
@@ -79,8 +79,7 @@ _MARKED = [
 
 
 def connect_attempts(seconds: float) -> "dict[str, Any]":
-    """Notes whom the programs of this network call by TCP, for so many seconds. Returns what ``answers.Dialled``
-    holds."""
+    """Records outgoing TCP connection attempts for ``seconds``. Returns the fields of ``responses.ConnectAttempts``."""
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(sock, _SYN_OR_RST)
     attempts, end = {}, time.monotonic() + seconds  # type: dict[tuple[str, int], list[int]], float
@@ -101,9 +100,11 @@ def connect_attempts(seconds: float) -> "dict[str, Any]":
 
 
 def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
-    """Counts packets of overlays for so many seconds; ``ready`` is called when it listens. Returns what
-    ``answers.Heard`` holds: for each sender and way, those at the interface and those behind the filter. With ``marks``
-    it hears marked packets instead, until so many different ones have passed."""
+    """Counts overlay packets for ``seconds``, at the interface and behind the firewall.
+
+    ``ready`` is called once sniffing has started. With ``marks``, counts marked packets instead, until that many
+    different ones have passed. Returns the fields of ``responses.SniffResult``.
+    """
     packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
     attach(packet_socket, _MARKED if marks else overlay_filter(port))
     raw_sockets = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (socket.IPPROTO_UDP, _ESP)]
@@ -129,20 +130,20 @@ def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0
 
 
 def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
-    """Returns the way, the nodes and the text of a marked packet."""
+    """Returns the stage, node addresses and text of a marked packet."""
     text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
     return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
 
 
 def _key(data: bytes, port: int, stage: str) -> "tuple[str, ...]":
-    """Returns the way, the nodes, and what is inside."""
+    """Returns the stage, node addresses and inner content of an overlay packet."""
     outer = data[(data[0] & 15) * 4 :]
     ends = (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))
     if data[9] == _ESP:
         return ends + ("encrypted",)
     if len(outer) < 50 or struct.unpack_from("!H", outer, 2)[0] != port:
         return ()
-    inner = outer[30:]  # behind the headers of UDP, VXLAN and Ethernet
+    inner = outer[30:]  # skip the UDP, VXLAN and Ethernet headers
     if struct.unpack_from("!H", outer, 28)[0] != _IP:
         return ends + ("arp",)
     kind = {1: "icmp", _TCP: "tcp", _UDP: "udp"}.get(inner[9], "other")

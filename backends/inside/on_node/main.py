@@ -1,4 +1,4 @@
-"""Answers questions, one JSON object a line, each on a thread of its own in the network that it asks about."""
+"""Handles requests, one JSON object per line, each on its own thread in the requested namespace."""
 
 import json
 import os
@@ -14,9 +14,9 @@ from typing import Any
 from backends.inside.on_node import capturing, hearing, netlink, reading, sending
 from backends.inside.on_node.places import PROCESSES, enter
 
-#: Seconds without a question after which it ends: its reader may have vanished without a word.
+#: Seconds without a request before exiting: the client may have vanished.
 IDLE = 90
-#: Questions that are worked on at the same time.
+#: Maximum number of concurrent requests.
 MAX_CONCURRENT = 64
 
 _writing = threading.Lock()
@@ -24,7 +24,7 @@ _slots = threading.Semaphore(MAX_CONCURRENT)
 
 
 def write(response: "dict[str, Any]") -> None:
-    """Writes one answer, or a part of one."""
+    """Writes a complete or partial response."""
     data = (json.dumps(response, separators=(",", ":")) + "\n").encode()
     with _writing:
         while data:
@@ -69,7 +69,7 @@ def _ping(request: "dict[str, Any]") -> "dict[str, Any]":
 
 
 def _run_parallel(function: "Callable[..., None]", calls: "list[Any]", namespace: str) -> None:
-    """Calls a function for each of ``calls`` at the same time, in one network."""
+    """Calls a function for each of ``calls`` concurrently, in one namespace."""
 
     def run(arguments: Any) -> None:
         enter(namespace)
@@ -104,11 +104,13 @@ HANDLERS = {
 
 
 def handle(line: str) -> None:
-    """Works on one question."""
+    """Handles one request."""
     request = json.loads(line)
     with _slots:
         try:
-            if request.setdefault("at", "") or request["do"] != "process":  # that one only shows that we are alive
+            if (
+                request.setdefault("at", "") or request["do"] != "process"
+            ):  # without ``at``, "process" is only a liveness check
                 enter(request["at"])
             response = HANDLERS[request["do"]](request)
         except OSError as error:
@@ -120,7 +122,7 @@ def handle(line: str) -> None:
 
 
 def main() -> None:
-    """Answers until the input ends."""
+    """Handles requests until end of input."""
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     write({"hello": os.getuid(), "python": "%d.%d" % sys.version_info[:2], "sudo": bool(sys.argv[2:])})
     rest, last = b"", time.monotonic()

@@ -1,4 +1,4 @@
-"""Interfaces, addresses, routes and neighbours as the kernel lists them: no program of the node is needed."""
+"""Reads interfaces, addresses, routes and neighbours over netlink, without external tools."""
 
 import os
 import socket
@@ -8,14 +8,14 @@ from typing import Any
 
 _LINK, _ADDRESS, _ROUTE, _NEIGHBOUR = 18, 22, 26, 30
 _BRIDGE = 7
-#: Hundredths of a second for which somebody without an answer counts as being called.
+#: Hundredths of a second for which an unresolved neighbour counts as recently used.
 _RECENT = 1500
 #: Flags of an interface (linux/if.h).
 _UP, _RUNNING = 0x1, 0x40
 
 
 def _request(kind: int, body: bytes, *, dump: bool) -> "Iterator[tuple[bytes, dict[int, bytes]]]":
-    """Yields the fixed part and the attributes of each answer. Raises ``OSError``."""
+    """Yields the fixed header and the attributes of each response. Raises ``OSError``."""
     sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 0)
     sock.settimeout(3)
     size = {_LINK: 16, _ADDRESS: 8, _ROUTE: 12, _NEIGHBOUR: 12}[kind]
@@ -70,7 +70,7 @@ def _mac(data: "bytes | None") -> str:
 
 
 def links() -> "list[dict[str, Any]]":
-    """Returns what ``answers.Interface`` holds, for each interface of this network."""
+    """Returns the fields of ``responses.NetInterface`` for each interface in this namespace."""
     interfaces = {}  # type: dict[int, dict[str, Any]]
     for fixed, attributes in _all(_LINK):
         index = struct.unpack_from("=i", fixed, 4)[0]
@@ -101,11 +101,11 @@ def links() -> "list[dict[str, Any]]":
 
 
 def routes() -> "list[dict[str, Any]]":
-    """Returns what ``answers.Route`` holds, for each route of the main table."""
+    """Returns the fields of ``responses.KernelRoute`` for each route of the main table."""
     names = dict(socket.if_nameindex())
     entries = []
     for fixed, attributes in _all(_ROUTE, socket.AF_INET):
-        if fixed[4] == 254 and fixed[7] == 1:  # of the main table, to other machines
+        if fixed[4] == 254 and fixed[7] == 1:  # main table, unicast
             to = "%s/%d" % (_address(attributes.get(1)) or "0.0.0.0", fixed[1])
             interface = names.get(_number(attributes.get(4)), "")
             entries.append({"to": to, "interface": interface, "gateway": _address(attributes.get(5))})
@@ -113,7 +113,7 @@ def routes() -> "list[dict[str, Any]]":
 
 
 def route_to(address: str) -> "dict[str, Any]":
-    """Returns the route that packets to an address take: what ``answers.Route`` holds."""
+    """Returns the route to an address, as the fields of ``responses.KernelRoute``."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     packed = socket.inet_pton(family, address)
     body = struct.pack("=BBBBBBBBI", family, len(packed) * 8, 0, 0, 0, 0, 0, 0, 0)
@@ -132,8 +132,10 @@ def route_to(address: str) -> "dict[str, Any]":
 
 
 def neighbours() -> "dict[str, str]":
-    """Returns the hardware address of each neighbour by its address; empty where it was asked for in vain just now: the
-    kernel keeps such entries for good."""
+    """Returns each neighbour's MAC address by IP; empty if resolution failed recently.
+
+    Older failures are skipped, since the kernel keeps such entries indefinitely.
+    """
     macs = {}
     for _fixed, attributes in _all(_NEIGHBOUR, socket.AF_INET):
         mac, times = (
@@ -146,5 +148,5 @@ def neighbours() -> "dict[str, str]":
 
 
 def forwarding() -> "dict[str, str]":
-    """Returns the node that each hardware address is sent to."""
+    """Returns the FDB: the node address for each MAC address."""
     return {_mac(more.get(2)): _address(more[1]) for _fixed, more in _all(_NEIGHBOUR, _BRIDGE) if 1 in more}

@@ -1,4 +1,4 @@
-"""Networks of a node: its own, those of its containers, and those that docker keeps beside them."""
+"""Network namespaces of a node: the host's, its containers', and those that Docker maintains itself."""
 
 import ctypes
 import errno
@@ -10,9 +10,9 @@ _CONTAINER = re.compile("[0-9a-f]{64}")
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _NETWORK = 0x40000000  # CLONE_NEWNET
 
-#: Where docker keeps networks that no process holds. The first process is the node's, also for a helper container.
+#: Docker's named namespaces. PID 1 is the node's init, even in a helper container.
 NETNS_DIR = "/proc/1/root/run/docker/netns"
-#: Bytes that are read of a file of the node or its kernel. A container can make its socket tables any size.
+#: Maximum bytes read from a node or kernel file. A container can make its socket tables any size.
 MAX_BYTES = 16 << 20
 #: Symbolic links that are followed in one path, as by the kernel.
 _MAX_LINKS = 40
@@ -20,8 +20,10 @@ _FILE_TYPES = {stat.S_IFIFO: "a FIFO", stat.S_IFDIR: "a directory", stat.S_IFSOC
 
 
 def read(path: str, limit: int = MAX_BYTES) -> str:
-    """Returns the text of a file of the node or its kernel, up to the last whole line within ``limit`` bytes; nothing
-    where it cannot be read. Files in containers need ``read_in_container``."""
+    """Returns the text of a node or kernel file, up to the last whole line within ``limit`` bytes.
+
+    Returns an empty string if it is unreadable. Use ``read_in_container`` for files in containers.
+    """
     try:
         with open(path, "rb") as file:
             data = file.read(65536)
@@ -94,13 +96,13 @@ def _locate(root: str, path: str) -> int:
 
 
 class Processes:
-    """Processes of each container, by the container's ID: what its control groups say, so that no engine is asked."""
+    """Maps container IDs to processes through their cgroups, without querying the engine."""
 
     def __init__(self) -> None:
         self.by_container = {}  # type: dict[str, list[int]]
 
     def of(self, container: str) -> "list[int]":
-        """Returns its processes, its first one in front; none where it does not run here."""
+        """Returns a container's PIDs, its init process first; empty if it is not running here."""
         pids = [pid for pid in self.by_container.get(container, ()) if container in read("/proc/%d/cgroup" % pid)]
         if not pids:
             self.refresh()
@@ -108,7 +110,7 @@ class Processes:
         return pids
 
     def refresh(self) -> None:
-        """Reads which container each process of this node is in."""
+        """Rescans the cgroups of all processes."""
         by_container = {}  # type: dict[str, list[int]]
         for pid in _pids():
             match = _CONTAINER.search(read("/proc/%d/cgroup" % pid))
@@ -124,7 +126,7 @@ def _pids() -> "list[int]":
 
 
 def _is_rootless() -> bool:
-    """Tells whether we are root only in a user namespace, as a helper container on a rootless engine is."""
+    """Returns whether we are root only in a user namespace, like a helper container on a rootless engine."""
     return read("/proc/self/uid_map").split()[1:2] not in ([], ["0"])
 
 
@@ -146,12 +148,12 @@ def _below_shim(container: str) -> "list[int]":
 
 
 def _inner_pids(pid: int) -> "list[str]":
-    """Returns the numbers of a process in each PID namespace, from ours inwards."""
+    """Returns a process's PID in each PID namespace, from ours inwards."""
     return "".join(re.findall(r"^NSpid:(.*)$", read("/proc/%d/status" % pid), re.MULTILINE)).split()
 
 
 def _is_first(pid: int) -> bool:
-    """Tells whether it is process 1 of its container."""
+    """Returns whether it is PID 1 of its container."""
     return _inner_pids(pid)[-1:] == ["1"]
 
 
@@ -159,8 +161,10 @@ PROCESSES = Processes()
 
 
 def enter(namespace: str) -> None:
-    """Moves this thread into a network: of the node (empty), of a container (its ID), or one that docker keeps, such as
-    ``lb_ho85tg0k5``. Raises ``OSError``."""
+    """Moves this thread into a network namespace. Raises ``OSError``.
+
+    ``namespace`` is empty for the host, a container ID, or the name of one of Docker's, such as ``lb_ho85tg0k5``.
+    """
     if not namespace:
         path = "/proc/1/ns/net"
     elif _CONTAINER.fullmatch(namespace):
@@ -181,7 +185,7 @@ def enter(namespace: str) -> None:
 
 
 def netns_file(name: str) -> str:
-    """Returns the file of a network that docker keeps. An overlay's has a number in front, which counts up."""
+    """Returns the file name of one of Docker's namespaces. An overlay's has a counter as prefix."""
     names = os.listdir(NETNS_DIR)
     matches = [one for one in names if one == name or one.partition("-")[2] == name]
     if not matches:

@@ -1,4 +1,4 @@
-"""Reads what a container or a node is set to, and what its programs do; sends nothing."""
+"""Reads the network configuration and sockets of a container or node; sends no packets."""
 
 import os
 import re
@@ -25,19 +25,21 @@ _STATES = {
     11: "closing",
 }
 _PROXY = re.compile(r"(https?|all|no|ftp)_proxy", re.IGNORECASE)
-#: Rules of a packet filter that decide, and those that lead to docker's own.
+#: Firewall rules that drop or rewrite packets, or jump to Docker's chains.
 _RELEVANT_RULE = re.compile(r"-j (DROP|REJECT|DOCKER\S*|DNAT|MARK|SNAT|REDIRECT)\b")
 #: Kernel modules that the swarm's networks need.
 _MODULES = ("vxlan", "ip_vs", "br_netfilter", "esp4")
-#: Sockets and rules that are told of at most.
+#: Maximum number of sockets and rules reported.
 _MAX_ITEMS = 3000
 #: Bytes that are read of a process's environment: all that the kernel passes to a program by default.
 _MAX_ENVIRONMENT = 2 << 20
 
 
 def container(id: str, terms: "list[str]") -> "dict[str, Any]":
-    """Returns what ``answers.Inside`` holds. Of the environment only proxies are told, and values with one of
-    ``words``."""
+    """Returns the fields of ``responses.ContainerNetState``.
+
+    Of the environment, only proxy variables and values that contain one of ``terms`` are included.
+    """
     pids = PROCESSES.of(id)
     if not pids:
         raise OSError("the container does not run here")
@@ -69,7 +71,7 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
 
 
 def _is_stopped(pids: "list[int]", id: str) -> bool:
-    """Tells whether none of its processes may run: stopped by a signal, or frozen by their control group."""
+    """Returns whether all its processes are stopped by a signal or frozen by their cgroup."""
     states = [read("/proc/%d/stat" % pid).rpartition(")")[2].split()[:1] for pid in pids]
     if states and all(state in (["T"], []) for state in states):
         return True
@@ -88,7 +90,7 @@ def _age(status: "list[str]") -> float:
 
 
 def _counters(*files: str) -> "dict[str, int]":
-    """Returns the counters of this network that tell of lost packets."""
+    """Returns this namespace's counters that indicate packet loss."""
     counters = {}  # type: dict[str, int]
     for file in files:
         lines = read("/proc/thread-self/net/" + file).splitlines()
@@ -99,7 +101,7 @@ def _counters(*files: str) -> "dict[str, int]":
 
 
 def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
-    """Returns what ``answers.Socket`` holds: those of this network, equal ones counted together."""
+    """Returns the fields of ``responses.Socket`` for this namespace, grouping identical sockets."""
     owners = _owners(pids)
     groups = {}  # type: dict[tuple[Any, ...], dict[str, Any]]
     for table in ("tcp", "tcp6", "udp", "udp6"):
@@ -111,7 +113,7 @@ def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
                 state = "listening" if not remote[1] else "open"
             listens = state == "listening"
             if local[0] == "127.0.0.11" or remote[0] == "127.0.0.11":
-                continue  # docker's own name server
+                continue  # Docker's embedded DNS server
             port = local[1] if listens else 0
             key = (table[:3], local[0], port, remote, state, owners.get(parts[9], ""))
             waiting = int(parts[4].partition(":")[2], 16) if listens else int(parts[4].partition(":")[0], 16)
@@ -147,7 +149,7 @@ def _parse_endpoint(text: str) -> "tuple[str, int]":
 
 
 def _owners(pids: "list[int]") -> "dict[str, str]":
-    """Returns the name of the program that has each socket, by the socket's number."""
+    """Returns the process name by socket inode."""
     owners = {}  # type: dict[str, str]
     for pid in pids[:_MAX_ITEMS]:
         name = read("/proc/%d/comm" % pid).strip()
@@ -162,7 +164,7 @@ def _owners(pids: "list[int]") -> "dict[str, str]":
 
 
 def overlay(network: str) -> "dict[str, Any]":
-    """Returns what ``answers.Overlay`` holds. The thread is in the overlay's own network."""
+    """Returns the fields of ``responses.Overlay``. The thread must be in the overlay's namespace."""
     return {
         "interfaces": netlink.links(),
         "forwarding": netlink.forwarding(),
@@ -171,8 +173,7 @@ def overlay(network: str) -> "dict[str, Any]":
 
 
 def balancer(namespace: str) -> "dict[str, Any]":
-    """Returns what ``answers.Balancer`` holds: where a network's load balancer, which the thread is in, sends what
-    comes to its virtual addresses."""
+    """Returns the fields of ``responses.Balancer``. The thread must be in the load balancer's namespace."""
     marks, backends = {}, {}  # type: dict[str, str], dict[str, list[str]]
     for rule in rules("mangle"):
         mark = re.search(r"--set-x?mark (0x[0-9a-f]+)", rule)
@@ -200,20 +201,22 @@ def balancer(namespace: str) -> "dict[str, Any]":
 
 
 def _address(text: str) -> str:
-    """Decodes an address of the load balancer's tables."""
+    """Decodes an address from the IPVS tables."""
     return socket.inet_ntoa(struct.pack("!I", int(text, 16)))
 
 
 def _ipvs_connections() -> "list[list[str]]":
-    """Returns client and virtual address of each open connection that the balancer knows."""
+    """Returns the client address and virtual IP of each established IPVS connection."""
     lines = read("/proc/thread-self/net/ip_vs_conn").splitlines()[1:]
     rows = [line.split() for line in lines if " ESTABLISHED" in line]
     return [[_address(row[1]), _address(row[3])] for row in rows[:_MAX_ITEMS]]
 
 
 def rules(table: str = "") -> "list[str]":
-    """Returns the rules of the packet filter that decide something, each with its counters and its table in front. Both
-    kinds are read: rules of the one that docker does not use count all the same."""
+    """Returns the relevant firewall rules, each prefixed with its table and counters.
+
+    Both the nft and legacy backends are read: rules in the one that Docker does not use still apply.
+    """
     lines = []  # type: list[str]
     for program in ("iptables-nft-save", "iptables-legacy-save", "iptables-save"):
         path = shutil.which(program, path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
@@ -236,7 +239,7 @@ def rules(table: str = "") -> "list[str]":
 
 
 def node() -> "dict[str, Any]":
-    """Returns what ``answers.Node`` holds. The thread is in the node's own network."""
+    """Returns the fields of ``responses.NodeNetState``. The thread must be in the host namespace."""
     release = os.uname().release
     has = {"ip_vs": os.path.exists("/proc/thread-self/net/ip_vs")}
     built_in = read("/lib/modules/%s/modules.builtin" % release)
@@ -265,15 +268,17 @@ def node() -> "dict[str, Any]":
 
 
 def namespace_addresses() -> "list[list[Any]]":
-    """Returns name, address and the other end's index of each interface in the networks that docker keeps: those of
-    containers have the head of an ID as name."""
+    """Returns the namespace name, address and peer index of each interface in Docker's namespaces.
+
+    Container namespaces are named by an ID prefix.
+    """
     entries = []  # type: list[list[Any]]
     for name in sorted(os.listdir(NETNS_DIR))[:_MAX_ITEMS] if os.path.isdir(NETNS_DIR) else []:
         try:
             enter(name)
             links = netlink.links()
         except OSError:
-            continue  # it has just gone
+            continue  # it was just removed
         entries += [[name, a.partition("/")[0], one["peer"]] for one in links for a in one["addresses"]]
     return [one for one in entries if one[1] not in ("127.0.0.1", "::1")]
 

@@ -1,4 +1,4 @@
-"""Tries names, ports and packet sizes from the network that the thread is in."""
+"""Tests names, ports and packet sizes from the thread's network namespace."""
 
 import errno
 import os
@@ -12,14 +12,14 @@ from typing import Any
 
 from backends.inside.on_node.places import read_in_container
 
-#: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: sends packets whole or not at all, whatever was learned before.
+#: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: never fragments, and ignores the cached path MTU.
 _DISCOVER, _PROBE = 10, 3
-#: Bytes that are read of a container's two files, and entries that are kept of each list in them.
+#: Maximum bytes read from a container's hosts and resolv.conf files, and entries kept per list.
 MAX_HOSTS, MAX_RESOLV_CONF, MAX_ENTRIES = 1 << 20, 64 << 10, 64
 
 
 def connect(host: str, port: int, limit: float) -> "dict[str, Any]":
-    """Returns what ``answers.Connected`` holds: ``open``, ``refused``, ``silent``, or the kernel's own words."""
+    """Tests a TCP connection. Returns the fields of ``responses.ConnectResult``."""
     started = time.monotonic()
     response = {"host": host, "port": port}  # type: dict[str, Any]
     sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
@@ -39,8 +39,10 @@ def connect(host: str, port: int, limit: float) -> "dict[str, Any]":
 
 
 def send(host: str, port: int, limit: float) -> "dict[str, Any]":
-    """The same for UDP: ``open`` where something answers an empty datagram, ``refused`` where the port is closed.
-    Silence is the rule there, and tells nothing."""
+    """Tests a UDP port: ``open`` if an empty datagram gets a reply, ``refused`` if the port is closed.
+
+    A timeout is normal for UDP and is inconclusive.
+    """
     started = time.monotonic()
     response = {"host": host, "port": port, "result": "silent"}  # type: dict[str, Any]
     sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM)
@@ -61,8 +63,10 @@ def send(host: str, port: int, limit: float) -> "dict[str, Any]":
 
 
 def mark(host: str, port: int, text: str) -> str:
-    """Sends a short text that ``hearing`` knows by its beginning: as a datagram, or without a port in the way of
-    encrypted packets. Returns what went wrong."""
+    """Sends a short text that ``hearing`` recognises by its prefix, over UDP, or as ESP if ``port`` is 0.
+
+    Returns the error, if any.
+    """
     kind = (socket.SOCK_DGRAM, 0) if port else (socket.SOCK_RAW, socket.IPPROTO_ESP)
     sock = socket.socket(socket.AF_INET, *kind)
     try:
@@ -75,8 +79,10 @@ def mark(host: str, port: int, text: str) -> str:
 
 
 def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[str, Any]]":
-    """Sends each host up to three packets of ``size`` bytes, headers included, that must not be split, until one is
-    answered; with a ``count`` that many, to see how many are lost. Returns what ``answers.Pinged`` holds."""
+    """Pings each host up to three times with don't-fragment packets of ``size`` bytes, including headers.
+
+    With ``count``, sends that many to measure loss. Returns the fields of ``responses.PingResult``.
+    """
     sock = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
     sock.setsockopt(socket.IPPROTO_IP, _DISCOVER, _PROBE)
     mark, end = random.randrange(1, 65536), time.monotonic() + limit
@@ -106,7 +112,7 @@ def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[
                 if not replies[sender[0]]:
                     results[sender[0]].update(result="ok", ms=round((time.monotonic() - sent_at) * 1000, 2))
                 replies[sender[0]].add(sequence)
-            elif inner[0] == 3 and len(inner) >= 36:  # it tells of a packet that did not arrive, and holds its head
+            elif inner[0] == 3 and len(inner) >= 36:  # destination unreachable, quoting the original header
                 to = socket.inet_ntoa(inner[24:28])
                 if to in results and inner[17] == 1 and inner[32:34] == struct.pack("!H", mark):
                     if inner[1] == 4:
@@ -132,7 +138,7 @@ def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, res
 
 
 class ResolverConfig:
-    """A container's resolver settings, and what its hosts file says of ``names``. ``root`` is its root directory."""
+    """A container's resolver settings and its hosts entries for ``names``. ``root`` is its root directory."""
 
     def __init__(self, root: str, names: "list[str]") -> None:
         self.servers, self.domains, self.dots = [], [], 1  # type: list[str], list[str], int
@@ -171,7 +177,7 @@ class ResolverConfig:
 
 
 def _is_address(text: str) -> bool:
-    """Tells whether it is an IP address, with or without a zone; the C library skips lines with anything else."""
+    """Returns whether it is an IP address, with or without a zone; libc skips lines with anything else."""
     address, _, zone = text.partition("%") if ":" in text else (text, "", "")
     try:
         socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address)
@@ -181,8 +187,10 @@ def _is_address(text: str) -> bool:
 
 
 def resolve(name: str, resolver: ResolverConfig, limit: float) -> "dict[str, Any]":
-    """Looks a name up as a program in the container does: in its hosts file, then at its name servers, with its search
-    domains. Returns what ``answers.Named`` holds."""
+    """Resolves a name as a process in the container would: hosts file, then DNS with search domains.
+
+    Returns the fields of ``responses.LookupResult``.
+    """
     started = time.monotonic()
     response = {"name": name, "addresses": resolver.hosts[name.lower()], "by": "", "full": name}  # type: dict[str, Any]
     response.update(result="no such name", warning=resolver.warning)
@@ -203,15 +211,14 @@ def resolve(name: str, resolver: ResolverConfig, limit: float) -> "dict[str, Any
                 response["ms"] = round((time.monotonic() - started) * 1000, 2)
                 return response
             if code in ("ok", "no such name"):
-                break  # it has answered; the next one is only for silence
+                break  # the next server is tried only if this one fails
             response.update(result=code, by=server)
     response["ms"] = round((time.monotonic() - started) * 1000, 2)
     return response
 
 
 def query_dns(server: str, name: str, limit: float) -> "tuple[str, list[str]]":
-    """Asks a name server for the IPv4 addresses of a name, then for IPv6 ones. Never by the C library, which would read
-    the node's own files."""
+    """Queries a DNS server for A records, then AAAA. Avoids libc, which would read the node's own files."""
     ipv4 = _query(server, name, 1, limit)
     return ipv4 if ipv4[1] or ipv4[0] not in ("ok", "no such name") else _query(server, name, 28, limit)
 
@@ -273,6 +280,6 @@ def _skip(data: bytes, at: int) -> int:
 
 
 def resolve_at(server: str, name: str, limit: float) -> "dict[str, Any]":
-    """Asks one name server for one name, without hosts file and search domains."""
+    """Queries one DNS server for one name, ignoring the hosts file and search domains."""
     code, addresses = query_dns(server, name, limit)
     return {"name": name, "full": name, "by": server, "result": code, "addresses": addresses}

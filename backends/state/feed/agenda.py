@@ -1,4 +1,4 @@
-"""Agenda of one engine: what to ask, and when. Decides only: it neither asks nor looks at a clock."""
+"""Decides what to query from one engine, and when. Performs no I/O and reads no clock."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ from backends.state.feed.queries import (
 from backends.state.feed.task_polls import TaskPolls
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS, Dirty, Scope
 
-#: Seconds before its time from which a question counts as due: a wait so short would only be rounded away.
+#: A query counts as due this many seconds early: a shorter wait would be rounded away.
 _SLACK = 0.001
-#: Kinds known on every screen of a manager: the counts of problems are always shown.
+#: Kinds loaded on every screen of a manager, because the problem counts are always shown.
 BASE = frozenset({Kind.NODE, Kind.SERVICE, Kind.SWARM, Kind.ENGINE})
 #: Kinds that only a manager with quorum can list.
 _MANAGED = SWARM_KINDS | {Kind.SWARM}
@@ -50,21 +50,25 @@ def _due_time(candidate: tuple[float, EngineQuery]) -> float:
 
 
 class Agenda:
-    """Plan for one engine. ``manager`` is whether it can speak for the swarm, ``trouble`` whether the swarm cannot
-    answer just now. Times are monotonic seconds."""
+    """Query schedule of one engine. Times are monotonic seconds.
+
+    ``manager`` is whether the engine can serve swarm queries, and ``swarm_unavailable`` whether the swarm currently
+    fails to respond.
+    """
 
     def __init__(self, *, primary: bool = True, engine_count: Callable[[], int] = lambda: 1) -> None:
-        """``crowd`` counts the engines that are followed: the more there are, the less often each is asked."""
+        """``engine_count`` returns the number of followed engines: the more there are, the less often each is
+        queried.
+        """
         self._engine_count = engine_count
         self.node_id = ""
-        """Node of this engine, as far as the engine tells it."""
+        """Node ID as reported by the engine."""
         self.manager = False
         self.swarm_unavailable = False
         self.no_events = False
-        """True while no events arrive: everything that they would tell has to be listed."""
+        """True while no events arrive, so that changes must be found by polling."""
         self.slow_until = NEVER
-        """End of the time in which the connection counts as slow: one question at a time, since each delays the
-        others."""
+        """Until this time the connection counts as slow: queries run one at a time, since each delays the others."""
         self.primary = primary
         self.interest = Interest()
         self.tasks = TaskPolls()
@@ -73,7 +77,7 @@ class Agenda:
         self._inspected: dict[str, float] = {}
         self._visible_services: frozenset[str] = frozenset()
         self._visible_counted_at = NEVER
-        """Time at which the counts of the services on screen were requested."""
+        """When the replica counts of the visible services were last requested."""
 
     # -- being told -------------------------------------------------------------------------------------
 
@@ -84,7 +88,7 @@ class Agenda:
         self.interest = interest
 
     def mark(self, dirty: Iterable[Dirty], snapshot: Snapshot, now: float) -> None:
-        """Notes changes that events reported."""
+        """Records changes reported by events."""
         for change in dirty:
             if change.kind is Kind.TASK:
                 self._mark_tasks(change, snapshot, now)
@@ -100,13 +104,13 @@ class Agenda:
                 else:
                     kind.mark_dirty(change.id, now)
                     if len(kind.dirty) > MAX_IDS and not self._is_needed(change.kind):
-                        # Nobody asks for them, maybe for days.
+                        # Nothing may query these IDs for days, so do not accumulate them.
                         kind.clean()
                         kind.request_full(now)
 
     def _mark_tasks(self, change: Dirty, snapshot: Snapshot, now: float) -> None:
         if not self.primary:
-            return  # it is never asked for tasks
+            return  # only the primary engine is queried for tasks
         if change.scope == "service":
             self.tasks.mark_dirty((change.id,), now)
         elif change.scope == "node":
@@ -116,7 +120,7 @@ class Agenda:
             self._kinds[Kind.SERVICE].request_full(now)
 
     def refresh(self, now: float) -> None:
-        """Schedules everything on screen anew."""
+        """Schedules a reload of everything on screen."""
         for name, kind in self._kinds.items():
             if self._is_needed(name):
                 kind.request_full(now)
@@ -125,13 +129,13 @@ class Agenda:
         self._inspected.clear()
 
     def relist(self, now: float) -> None:
-        """Schedules the listed kinds of this engine's own objects anew."""
+        """Schedules a new listing of the engine's local kinds that were listed before."""
         for name in LOCAL_KINDS:
             if self._kinds[name].full_at > NEVER:
                 self._kinds[name].request_full(now)
 
     def on_disconnected(self) -> None:
-        """Schedules all listed kinds for after the reconnect; nothing is under way any more."""
+        """Clears in-flight requests and schedules all listed kinds for after the reconnect."""
         for kind in (*self._kinds.values(), self._endpoints):
             kind.busy = False
             kind.clean()
@@ -149,19 +153,19 @@ class Agenda:
             self._kinds[name].clean()
 
     def recovered(self, now: float) -> None:
-        """Schedules the swarm's kinds, since it answers again."""
+        """Schedules the swarm's kinds, since the swarm responds again."""
         for name in _MANAGED:
             self._kinds[name].request_full(now)
             self._kinds[name].not_before = NEVER
 
     def size_of(self, kind: Kind) -> int:
-        """Returns the bytes of the last whole listing; 0 where there was none."""
+        """Returns the size in bytes of the last full listing; 0 if there was none."""
         return self._kinds[kind].size
 
     # -- deciding ---------------------------------------------------------------------------------------
 
     def next(self, now: float, snapshot: Snapshot) -> tuple[float | None, list[EngineQuery]]:
-        """Returns (time to look again, questions to ask now)."""
+        """Returns (time of the next check, queries to send now)."""
         slow = now < self.slow_until
         if slow and any(kind.busy for kind in (*self._kinds.values(), self._endpoints)):
             return None, []
@@ -183,7 +187,7 @@ class Agenda:
             gap = GAP if not crowded else LONG_GAP if kind.previous_event_count > LARGE_BACKLOG else BACKLOG_GAP
             floor = max(kind.sent_at + max(gap, GAP_FACTOR * kind.took), kind.not_before)
             if floor > now + _SLACK and (crowded or (name is Kind.TASK and self.tasks.backlogged)):
-                candidates.append((floor, EngineQuery(name)))  # what exactly is asked is worked out when it is time
+                candidates.append((floor, EngineQuery(name)))  # the exact query is determined when it is due
                 continue
             candidate = (
                 self._next_task_query(now, snapshot) if name is Kind.TASK else self._next_for_kind(name, kind, snapshot)
@@ -198,7 +202,7 @@ class Agenda:
         if name in _MANAGED:
             if not self.manager or not self.primary:
                 return False
-            # Without a leader every question hangs: a single one at a time finds out when that is over.
+            # Without a leader every query hangs, so send only one at a time to detect recovery.
             if self.swarm_unavailable:
                 return name is Kind.SWARM
             return name in BASE or name is Kind.TASK or name in self.interest.kinds
@@ -212,7 +216,7 @@ class Agenda:
         repair = full = (kind.full_at + self._interval(name, kind, snapshot), EngineQuery(name))
         visible = self.interest.services & snapshot.services.keys() if name is Kind.SERVICE else frozenset()
         if visible and not self._counted_by_tasks(snapshot):
-            # Counts of many services come rarely; services on screen are asked for separately meanwhile.
+            # Counts for many services are polled rarely; the visible services are queried separately in between.
             pace = COUNTS.interval(TYPICAL_SIZE[name] * len(visible))
             self._visible_services = visible
             repair = min(
@@ -230,32 +234,34 @@ class Agenda:
             len(dirty), TYPICAL_SIZE[name], kind.size
         ):
             return due, EngineQuery(name)
-        # Objects that were removed meanwhile need no question.
+        # Objects that have since been removed need no query.
         as_of = snapshot.as_of
         known = snapshot.containers if name is Kind.CONTAINER else None
         ids = frozenset(id for id in dirty if known is None or id in known or Key(name, id) not in as_of)
         kind.settle([id for id in dirty if id not in ids], math.inf)
         if not ids and kind.dirty:
-            kind.maybe_urgent.update(kind.dirty)  # all that were pressing are gone, and more may be
+            kind.maybe_urgent.update(kind.dirty)  # all urgent objects were removed; others may be urgent
             return self._next_for_kind(name, kind, snapshot)
         if len(ids) > MAX_IDS:
             ids = frozenset(sorted(ids, key=lambda id: kind.dirty.get(id, NEVER))[:MAX_IDS])
         return min((due, EngineQuery(name, Scope(ids=ids))), repair, key=_due_time) if ids else repair
 
     def _urgent_ids(self, name: Kind, kind: PollState, snapshot: Snapshot) -> set[str]:
-        """Returns what is asked for in a flood: new objects, containers on screen, and a few that have waited long."""
+        """Returns the IDs to query during an event flood: new objects, visible containers, and a few that have waited
+        longest.
+        """
         known, shown = snapshot.containers if name is Kind.CONTAINER else snapshot.services, self.interest.visible
         kind.maybe_urgent = {id for id in kind.maybe_urgent if id not in known or id[:ID_LENGTH] in shown}
         return {*islice(kind.dirty, MAX_IDS_IN_FLOOD), *kind.maybe_urgent}
 
     @property
     def background_interval(self) -> float:
-        """Minimum seconds between two unprompted questions of a kind; 0 for the primary engine."""
+        """Minimum seconds between periodic queries of a kind; 0 for the primary engine."""
         return 0.0 if self.primary else SECONDS_PER_ENGINE * self._engine_count()
 
     def _interval(self, name: Kind, kind: PollState, snapshot: Snapshot) -> float:
         if not self.primary:
-            # The managers report its part in the swarm, its events report changes on it.
+            # The managers report its swarm state, and its events report local changes.
             return max(
                 self.background_interval, (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
             )
@@ -269,7 +275,7 @@ class Agenda:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Tells whether tasks of all services are read so often that counts are not needed."""
+        """Returns whether the tasks of all services are read so often that counts are not needed."""
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest
         if not self.interest.services >= snapshot.services.keys():
@@ -288,7 +294,7 @@ class Agenda:
         return None if full_at is None else (full_at, EngineQuery(Kind.TASK))
 
     def _next_network_query(self, snapshot: Snapshot) -> tuple[float, EngineQuery] | None:
-        """Returns the question for the network on screen whose endpoints were not read for the longest time."""
+        """Returns the query for the visible network whose endpoints are most overdue."""
         if self._endpoints.busy:
             return None
         floor = max(self._endpoints.sent_at + GAP, self._endpoints.not_before)
@@ -296,7 +302,7 @@ class Agenda:
         for id in self.interest.networks:
             network = snapshot.networks.get(id)
             if network is None or not (network.is_swarm or network.node_id in ("", self.node_id)):
-                continue  # another node's own
+                continue  # local network of another node
             when = self._inspected.get(id, NEVER) + REPAIR[Kind.NETWORK].shortest
             if id in self._endpoints.dirty:
                 when = min(when, self._endpoints.dirty[id] + DEBOUNCE)
@@ -307,11 +313,11 @@ class Agenda:
     # -- what became of it ------------------------------------------------------------------------------
 
     def on_sent(self, query: EngineQuery, now: float) -> None:
-        """Notes that the request goes out now."""
+        """Records that the request is being sent."""
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.busy, kind.sent_at = True, now
         kind.previous_event_count, kind.event_count = kind.event_count, 0
-        # The answer may lack an event of a moment ago: the engine reports a change at about the time at which it
+        # The response may not reflect a very recent event: the engine reports a change at about the same time as it
         # records it.
         settled = now - DEBOUNCE / 5
         if query.network:
@@ -333,8 +339,10 @@ class Agenda:
                 self._visible_counted_at = now
 
     def on_response(self, query: EngineQuery, sent_at: float, size: int, count: int, took: float = 0.0) -> None:
-        """Notes an answer of ``count`` objects after ``took`` seconds; ``size`` is in bytes, 0 where it could not be
-        measured."""
+        """Records a response with ``count`` objects after ``took`` seconds.
+
+        ``size`` is in bytes, or 0 if it could not be measured.
+        """
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.took = took
         kind.busy, kind.failures, kind.not_before = False, 0, NEVER
@@ -343,7 +351,7 @@ class Agenda:
             kind.size = size or count * TYPICAL_SIZE.get(query.kind, 2_000)
 
     def on_failure(self, query: EngineQuery, now: float) -> None:
-        """Notes a failure; the same is asked again at growing intervals."""
+        """Records a failure; the query is retried with backoff."""
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.busy = False
         kind.failures += 1

@@ -1,4 +1,4 @@
-"""Time as a dependency, so that tests decide how fast it goes."""
+"""Injectable clock, so that tests control time."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ import time
 from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
-#: Seconds between two parts of long work. A key needs several turns of the loop, so a single one is not enough.
+#: Seconds to pause between batches of long work. A key press needs several loop iterations, so yielding once is not
+#: enough.
 YIELD_DELAY = 0.003
 
 
@@ -19,14 +20,15 @@ class Clock(Protocol):
         """Seconds since the epoch."""
 
     def monotonic(self) -> float:
-        """Seconds that never go back; for intervals."""
+        """Monotonic seconds, for intervals."""
 
-    async def sleep(self, seconds: float) -> None:
-        """Waits."""
+    async def sleep(self, seconds: float) -> None: ...
 
     def call_later(self, seconds: float, call: Callable[[], object]) -> Callable[[], object]:
-        """Calls after so many seconds; returns a function that cancels this. Hundreds of feeds wait all the time, and a
-        task that sleeps costs several times as much."""
+        """Schedules ``call`` and returns a function that cancels it.
+
+        Hundreds of feeds are waiting at any time, and a sleeping task costs several times as much as a timer.
+        """
 
 
 class SystemClock:
@@ -45,8 +47,9 @@ class SystemClock:
 
 @contextlib.asynccontextmanager
 async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[], float]) -> AsyncIterator[None]:
-    """Cancels the block and raises ``TimeoutError`` after so many seconds of ``clock``. Does not count the seconds by
-    which ``spared`` grows meanwhile."""
+    """Cancels the block and raises ``TimeoutError`` after ``seconds`` of ``clock``, extended by however much
+    ``excluded_time()`` grows.
+    """
     deadline = clock.monotonic() + seconds - excluded_time()
     cancel: Callable[[], object]
 
@@ -66,22 +69,22 @@ async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[]
 
 
 class WakeableTimer:
-    """Timer that can be ended early."""
+    """Timer whose wait can be ended early."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._woken = asyncio.Event()
 
     def wake(self) -> None:
-        """Ends the wait, or the next one."""
+        """Ends the current wait, or else the next one."""
         self._woken.set()
 
     def clear(self) -> None:
-        """Cancels an earlier ``ring``."""
+        """Cancels an earlier ``wake``."""
         self._woken.clear()
 
     async def wait(self, seconds: float | None) -> None:
-        """Waits until it is rung, for so many seconds at most; ``None`` is no limit."""
+        """Waits until woken, for at most ``seconds``; ``None`` means no limit."""
         cancel = None if seconds is None else self._clock.call_later(seconds, self.wake)
         try:
             await self._woken.wait()

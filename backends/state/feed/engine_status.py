@@ -1,4 +1,4 @@
-"""Status of one engine, as it reports it: its clock, its node, its part in the swarm."""
+"""Status that one engine reports about itself: its clock, its node and its role in the swarm."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from backends.state.fold.inputs import ClockChanged, ClockMeasured, Dirty, Engin
 from backends.state.manager_problems import plain_error, why_no_manager
 from backends.state.store import Store
 
-#: Seconds by which the first answers may be older than the session (``backends.engine.prefetch``).
+#: Seconds by which prefetched responses may predate the session (``backends.engine.prefetch``).
 PREFETCH_AGE = 1.0
 #: Seconds by which an engine's clock must fall behind the known offset to count as set back.
 _STEP = 1.0
-#: Seconds until an engine is believed that it is in no swarm. One that is being stopped reports that for as long as its
-#: containers take to end, and takes no new connections. The swarm's state is forgotten once it takes one, or still
+#: Seconds before an engine's report that it is not in a swarm is trusted. A stopping engine reports that until its
+#: containers have exited, and accepts no new connections. The swarm state is dropped once it accepts one, or still
 #: reports the same after this time.
 _LEAVE_GRACE = 20.0
 STOPPING = "The engine is being stopped."
-#: States in which an engine does not tell its node ID.
+#: States in which an engine does not report its node ID.
 _STATES_WITHOUT_NODE_ID = {
     "locked": ("is locked", "docker swarm unlock opens it."),
     "pending": ("is still joining the swarm", ""),
@@ -34,26 +34,25 @@ class EngineStatus:
     def __init__(
         self, store: Store, agenda: Agenda, clock: Clock, *, primary: bool, expected_node_id: str = ""
     ) -> None:
-        """``meant`` is the node ID that this engine should have; empty accepts any."""
+        """An empty ``expected_node_id`` accepts any node."""
         self._store, self._agenda, self._clock, self._primary = store, agenda, clock, primary
         self._expected_node_id = expected_node_id
         self._offset: float | None = None
         self._measured_offset: ClockOffset | None = None
         self._left_since: float | None = None
         self.problem = ""
-        """Sentence if the engine is being stopped, else empty."""
+        """Message if the engine is being stopped, else empty."""
         self.first_at: float | None = None
         """Engine time of the first listings of the first session."""
         self.node_id = ""
         self.fresh = 0.0
-        """Time of the engine's last sign of life, by our clock."""
+        """Time of the last data from the engine, by the local clock."""
         self.last_seen = 0.0
-        """The same in monotonic seconds."""
+        """``fresh`` in monotonic seconds."""
 
     # -- its clock --------------------------------------------------------------------------------------
 
     def mark_alive(self) -> None:
-        """Notes a sign of life."""
         self.fresh = self._clock.time()
         self.last_seen = self._clock.monotonic()
 
@@ -62,7 +61,7 @@ class EngineStatus:
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
-        """Notes an event that just arrived from this engine, with ``time`` by its clock."""
+        """Checks the clock offset against an event that just arrived; ``time`` is by the engine's clock."""
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:
             self._set_offset(offset)
@@ -77,19 +76,21 @@ class EngineStatus:
     # -- its part in the swarm --------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Begins a session. Raises as ``told``."""
+        """Starts a session. Raises the same errors as ``on_info``."""
         self.mark_alive()
         inputs = self.on_info(info)
         self.first_at = self.engine_time() - PREFETCH_AGE if first else None
         return inputs
 
     def on_info(self, info: EngineInfo) -> list[Input]:
-        """Returns the inputs that follow from an engine's info. Raises ``WrongEngine`` if it is not the intended
-        engine."""
+        """Returns the inputs derived from the engine's info.
+
+        Raises ``WrongEngine`` if it is not the expected engine.
+        """
         if self._expected_node_id and info.swarm.node_id != self._expected_node_id:
             raise self._wrong_engine_error(info)
-        # The answer is a little old, so this places the engine's present too early rather than too late: an event may
-        # be applied twice, which does no harm, but is never skipped.
+        # The response is slightly old, so this underestimates the engine's time: an event may be applied twice, which
+        # is harmless, but is never skipped.
         self._set_offset(info.system_time - self._clock.time() if info.system_time else 0.0)
         may_be_stopping = self.may_be_stopping(info)
         self.problem = STOPPING if may_be_stopping else ""
@@ -106,8 +107,11 @@ class EngineStatus:
         return inputs
 
     def _wrong_engine_error(self, info: EngineInfo) -> WrongEngine:
-        """Returns the error for another node's engine. Host names may clash, a mapping may be wrong, a machine may run
-        two engines: rows of one node must never stand under another's name."""
+        """Returns the error for reaching another node's engine.
+
+        Host names may clash, a mapping may be wrong, or a machine may run two engines. One node's rows must never
+        appear under another's name.
+        """
         nodes = self._store.snapshot.nodes
         expected = nodes.get(self._expected_node_id)
         name = expected.name if expected is not None else self._expected_node_id[:12]
@@ -134,8 +138,9 @@ class EngineStatus:
         )
 
     def may_be_stopping(self, info: EngineInfo) -> bool:
-        """Tells whether a known member of the swarm reports that it is none, perhaps only because it is being
-        stopped."""
+        """Returns whether a known swarm member reports that it is not in a swarm, possibly only because it is being
+        stopped.
+        """
         known = self._store.snapshot.engine
         was = known.swarm.state if known is not None and self._primary else ""
         if was in ("", "inactive") or info.swarm.state not in ("", "inactive"):
@@ -147,7 +152,7 @@ class EngineStatus:
         return now - self._left_since < _LEAVE_GRACE
 
     def confirm_running(self) -> None:
-        """Believes its reports from now on, since it takes new connections."""
+        """Trusts the engine's reports from now on, since it accepts new connections."""
         self._left_since = float("-inf")
 
     def _role(self, info: EngineInfo) -> list[Input]:
@@ -162,7 +167,7 @@ class EngineStatus:
             self._agenda.swarm_unavailable = True
             return [ManagerProblem(plain_error(membership.error))]
         if manager:
-            # The error's absence is not yet an answer: while in trouble, the open question decides.
+            # No error does not yet prove recovery: while the swarm is unavailable, the pending query decides.
             return [] if self._agenda.swarm_unavailable else [ManagerProblem("")]
         self._agenda.swarm_unavailable = False
         return [ManagerProblem(why_no_manager(info))]

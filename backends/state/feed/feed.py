@@ -1,4 +1,4 @@
-"""Feed of one engine into the store: connects, listens, asks, and reconnects after a loss."""
+"""Feeds one engine into the store: connects, follows events, runs queries, and reconnects after a loss."""
 
 from __future__ import annotations
 
@@ -25,17 +25,19 @@ from backends.state.wording import duration
 
 _log = logging.getLogger(__name__)
 
-#: Seconds until the next attempt after a loss: doubled each time between the two, plus a random part.
+#: Seconds until the next attempt after a loss: doubles from the first value to the second, plus jitter.
 FIRST_WAIT, MAX_WAIT, JITTER = 0.5, 4.0, 0.2
-#: Seconds until the next attempt where the user may not use the engine: only an administrator changes that.
+#: Seconds until the next attempt after permission was denied, which only an administrator can fix.
 DENIED_WAIT = 10.0
 #: Maximum seconds for closing.
 CLOSE_TIMEOUT = 2.0
 
 
 class Feed:
-    """Connection of one engine to the store. ``primary`` is the engine we were started on: the only one that is asked
-    about the swarm as a whole."""
+    """Connects one engine to the store.
+
+    The ``primary`` engine is the one the program was started on, and the only one queried about the whole swarm.
+    """
 
     def __init__(
         self,
@@ -48,8 +50,9 @@ class Feed:
         rand: Callable[[], float] = random.random,
         engine_count: Callable[[], int] = lambda: 1,
     ) -> None:
-        """``node_id`` is the node of an engine that is not the primary one; ``chance`` gives [0, 1); ``crowd`` counts
-        the engines that are followed."""
+        """``node_id`` is the node of a non-primary engine, ``rand`` returns a number in [0, 1), and ``engine_count``
+        the number of followed engines.
+        """
         self.engine = engine
         self._store, self._clock, self._rand = store, clock, rand
         self._node_id = "" if primary else node_id
@@ -72,12 +75,12 @@ class Feed:
         self._has_connected = False
         self._up_since: float | None = None
         self.wrong_engine: WrongEngine | None = None
-        """Set while another node's engine answers: nobody must be led to it under this node's name."""
+        """Set while another node's engine responds, which must not be used under this node's name."""
 
     # -- from outside -----------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Begins to connect in the background."""
+        """Starts connecting in the background."""
         self._publish_link(self._link)
         if self._main is None:
             self._main = asyncio.create_task(self._run(), name=f"feed {self.engine.endpoint}")
@@ -92,7 +95,7 @@ class Feed:
         self._retry.wake()
 
     def refresh(self) -> None:
-        """Lists everything on screen anew; retries a lost connection."""
+        """Reloads everything on screen and retries a lost connection."""
         self.agenda.refresh(self._clock.monotonic())
         self._timer.wake()
         self._retry.wake()
@@ -102,7 +105,7 @@ class Feed:
         return self.engine.budget
 
     async def aclose(self) -> None:
-        """Closes the engine and its tasks, within a few seconds whatever hangs."""
+        """Closes the engine and its tasks within a few seconds, even if they hang."""
         tasks = {t for t in (self._main, *self._tasks) if t is not None}
         for task in tasks:
             task.cancel()
@@ -143,7 +146,7 @@ class Feed:
             await self._retry.wait(wait)
 
     async def _session(self) -> None:
-        """Runs one connection from its start to its loss, which it raises."""
+        """Runs one connection until it is lost, then raises the reason."""
         self._up_since = None
         await self.engine.connect()
         info = await self.engine.info()
@@ -172,7 +175,7 @@ class Feed:
             await self._stop_tasks()
             for task in running:
                 if task.done() and not task.cancelled():
-                    task.exception()  # marks it as retrieved: the first is raised, the others are its echoes
+                    task.exception()  # mark as retrieved: the first error is raised, the others follow from it
             self._listener.flush()
 
     def _spawn(self, work: Coroutine[object, object, None]) -> asyncio.Task[None]:
@@ -244,7 +247,7 @@ class Feed:
         self._store.apply([LinkChanged(link, self._node_id)])
 
     def _publish_problem(self) -> None:
-        """Reports a question that cannot be answered, although the connection stays."""
+        """Publishes the current problem of a link that is still live."""
         problem = self._status.problem or self._watchdog.problem or self._listener.problem or self._fetcher.problem
         if self._link.state is LinkState.LIVE and self._link.problem != problem:
             self._publish_link(self._make_link(LinkState.LIVE, problem=problem))

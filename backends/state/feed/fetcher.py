@@ -1,4 +1,4 @@
-"""Sends the agenda's questions to one engine and makes their answers known."""
+"""Sends the agenda's queries to one engine and applies the responses to the store."""
 
 from __future__ import annotations
 
@@ -40,33 +40,33 @@ from backends.state.store import Store
 
 _log = logging.getLogger(__name__)
 
-#: Seconds by which an answer counts as older than its question: an engine records a change and reports it at about, not
+#: Seconds by which a response counts as older than its request: an engine records and reports a change at about, not
 #: exactly, the same time.
 _MARGIN = 0.05
-#: Maximum of open questions about the swarm: without a leader each hangs, and the others of the engine's few threads
-#: must stay free for containers.
+#: Maximum concurrent swarm queries. Without a leader each one hangs, and the engine's remaining threads must stay free
+#: for containers.
 _MAX_SWARM_QUERIES = 2
-#: Seconds for an answer about the swarm, and bytes a second of a large one over a slow link. An engine that waits for a
-#: leader would take more than twice as long to report that.
+#: Timeout in seconds for a swarm query, and the bytes per second assumed for a large response over a slow link. An
+#: engine waiting for a leader takes more than twice as long to report the error.
 _SWARM_TIMEOUT, _MIN_RATE = 8.0, 200_000.0
 
-#: Seconds for which a connection counts as slow after it was.
+#: Seconds for which a connection keeps counting as slow.
 _SLOW_FOR = 60.0
-#: Objects of a listing that are compared in one go.
+#: Objects of a listing that are compared at a time.
 _FOLD_BATCH_SIZE = 250
 
 
 class Fetcher:
-    """Sender of one engine's questions. Records the engine's clock offset and the trouble of its swarm."""
+    """Runs one engine's queries. Records the engine's clock offset and whether its swarm is unavailable."""
 
     def __init__(self, engine: Engine, store: Store, agenda: Agenda, clock: Clock, status: EngineStatus) -> None:
         self._engine, self._store, self._agenda, self._clock = engine, store, agenda, clock
         self.status = status
         self._gate = asyncio.Semaphore(_MAX_SWARM_QUERIES)
         self._in_flight: list[float] = []
-        """Start time of each open question."""
+        """Start time of each in-flight query."""
         self.problem = ""
-        """Reason why some question is not answered although the engine is there; a sentence, or empty."""
+        """Message explaining why a query fails although the engine is reachable; empty if none does."""
         self._problem_of: dict[Kind, str] = {}
 
     def reset(self) -> None:
@@ -75,12 +75,15 @@ class Fetcher:
 
     @property
     def longest_wait(self) -> float:
-        """Age in seconds of the oldest open question; 0 where none is open."""
+        """Age in seconds of the oldest in-flight query; 0 if there is none."""
         return self._clock.monotonic() - min(self._in_flight) if self._in_flight else 0.0
 
     async def fetch(self, fetch: EngineQuery) -> BackendError | None:
-        """Asks, and makes the answer known. Returns an error that may mean that the engine itself is gone: if it is
-        not, :meth:`unanswered` makes that known. Handles all others itself. Raises ``WrongEngine``."""
+        """Runs a query and applies its response. Raises ``WrongEngine``.
+
+        Returns an error that may mean that the engine itself is unreachable; if it is not, the caller passes the error
+        to :meth:`on_unanswered`. All other errors are handled here.
+        """
         try:
             await self._send_limited(fetch)
         except WrongEngine:
@@ -102,7 +105,7 @@ class Fetcher:
             if fetch.scope is None or not fetch.scope.services:
                 self._record_failure(fetch, error)
                 return None
-            # The service of these tasks was removed meanwhile: the list of services reports that.
+            # The service of these tasks has been removed: the service listing will show that.
             now = self._clock.monotonic()
             self._agenda.on_failure(fetch, now)
             self._agenda.mark([Dirty(Kind.SERVICE, "whole")], self._store.snapshot, now)
@@ -115,25 +118,27 @@ class Fetcher:
         return None
 
     def slow(self, since: float) -> None:
-        """Notes that the connection to the engine has been slow since then."""
+        """Records that the connection has been slow from ``since`` until now."""
         self._agenda.slow_until = self._clock.monotonic() + _SLOW_FOR
         self._engine.report_slow(since)
 
     def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
-        """Notes that a question ended with ``error`` although the engine is there. A slow connection is reason enough,
-        and is reported separately."""
+        """Records that a query failed although the engine is reachable.
+
+        A slow connection explains that, and is reported separately.
+        """
         if self._clock.monotonic() < self._agenda.slow_until:
             self._agenda.on_failure(query, self._clock.monotonic())
             return
         is_swarm_query = query.kind in SWARM_KINDS or query.kind in (Kind.SWARM, Kind.ENGINE)
         if isinstance(error, TimedOut) and self._agenda.manager and is_swarm_query:
-            # Without a leader these hang, while the engine answers everything of its own.
+            # Without a leader these queries hang, while the engine still serves local ones.
             self._record_swarm_problem(query, NO_RESPONSE)
         else:
             self._record_failure(query, error)
 
     def _record_failure(self, query: EngineQuery, error: BackendError) -> None:
-        # An engine's message seldom names the question.
+        # The engine's message rarely says what was requested.
         problem = f"{_describe_query(query)} cannot be read: {str(error).rstrip('.')}."
         self._problem_of[query.kind] = self.problem = problem
         self._agenda.on_failure(query, self._clock.monotonic())
@@ -141,7 +146,7 @@ class Fetcher:
     def _record_swarm_problem(self, query: EngineQuery, text: str) -> None:
         self._agenda.swarm_unavailable = True
         self._agenda.on_failure(query, self._clock.monotonic())
-        # A timeout tells less than the error reported before.
+        # A timeout is less informative than the error already reported.
         if text != NO_RESPONSE or not self._store.snapshot.manager_problem:
             self._store.apply([ManagerProblem(text)])
 
@@ -185,7 +190,7 @@ class Fetcher:
             at = min(at, self.status.first_at)
         authority = self._agenda.manager and not self._agenda.swarm_unavailable
         if query.kind is Kind.NETWORK and query.scope is None and authority and self._lost_swarm(items):
-            # Without a leader a manager leaves the swarm's networks out without a word.
+            # Without a leader, a manager silently omits the swarm's networks.
             await self._engine_info()
             authority = self._agenda.manager and not self._agenda.swarm_unavailable
         size = self._bytes() - bytes_before if bytes_before is not None and len(self._in_flight) == 1 else 0
@@ -210,8 +215,10 @@ class Fetcher:
                 self._agenda.tasks.on_response(tuple(query.scope.services), size, services, now)
 
     async def _fold(self, listing: Listing) -> list[str]:
-        """Makes an answer known; returns the IDs of what changed. A long one that has to be compared with what is known
-        is folded in parts, so that keys get their turn."""
+        """Applies a listing and returns the IDs that changed.
+
+        A long listing that must be compared with the snapshot is folded in batches, to keep the keyboard responsive.
+        """
         kind, count = listing.kind, len(listing.items)
         batched = listing.complete and kind is not Kind.TASK and kind in self._store.snapshot.listed
         changed: list[str] = []
@@ -223,7 +230,7 @@ class Fetcher:
             if stop is not None:
                 await self._clock.sleep(YIELD_DELAY)
             if self.status.node_id != node_id:
-                break  # it has left the swarm meanwhile, or joined one: the rest is of the past
+                break  # the engine has joined or left a swarm: the rest is outdated
         return changed
 
     def _lost_swarm(self, items: Sequence[Value]) -> bool:

@@ -1,4 +1,4 @@
-"""Event stream of one engine: opened so that nothing is lost, folded in small batches."""
+"""Reads one engine's event stream without losing events, and folds them in small batches."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from backends.state.fold.inputs import EngineEvents, Gap
 from backends.state.store import Store, identity
 from backends.state.wording import duration
 
-#: Seconds between two folds of events; a single event is folded at once. After ``MANY`` in one go the next are gathered
-#: for longer, since each fold copies the maps that it changes.
+#: Seconds between event folds; a single event is folded immediately. After ``MANY`` events at once, the next batch is
+#: collected for longer, since each fold copies the maps that it changes.
 BATCH, LARGE_BATCH, MANY = 0.05, 0.1, 20
-#: After ``FLOOD_FOLDS`` such folds in a row, events are gathered for ``FLOOD_BATCH`` seconds; ``MOST`` are folded at
-#: once, since keys wait meanwhile.
+#: After ``FLOOD_FOLDS`` such folds in a row, events are collected for ``FLOOD_BATCH`` seconds. At most ``MAX_PER_FOLD``
+#: are folded at once, since folding blocks keyboard input.
 FLOOD_FOLDS, FLOOD_BATCH, MAX_PER_FOLD = 10, 0.5, 800
-#: Seconds for which small folds do not end such a row: a stream that rests is read in bursts, each with a small tail.
+#: Seconds for which small folds do not end a flood: a throttled stream is read in bursts, each with a small tail.
 LULL = 0.3
 #: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
 HISTORY = 3600.0
@@ -37,12 +37,12 @@ REPLAY_WITHIN = 2.0
 #: Seconds until the next attempt to open a stream.
 RETRY_DELAY = 5.0
 NO_EVENTS = "No events arrive: the engine opens no stream of them; lists are read every few seconds instead."
-#: Number of events that an engine keeps (moby daemon/events: eventsLimit), and a larger one that is remembered here.
+#: Number of events that an engine keeps (moby daemon/events: eventsLimit), and the larger number remembered here.
 _ENGINE_EVENT_LIMIT, _REMEMBERED = 256, 512
 
 
 class EventListener:
-    """Reader of one engine's event stream into the store."""
+    """Reads one engine's event stream into the store."""
 
     def __init__(
         self,
@@ -54,22 +54,24 @@ class EventListener:
         on_dirty: Callable[[], None],
         on_problem: Callable[[], None],
     ) -> None:
-        """``dirtied`` is called when there is something new to ask, ``troubled`` when ``problem`` changes."""
+        """``on_dirty`` is called when there is something new to query, ``on_problem`` when ``problem`` changes."""
         self._engine, self._store, self._agenda, self._clock = engine, store, agenda, clock
         self._status, self._on_dirty, self._on_problem = status, on_dirty, on_problem
         self.problem = ""
-        """Sentence if events do not arrive although the engine answers, else empty."""
+        """Message if no events arrive although the engine responds, else empty."""
         self._pending: list[Event] = []
         self._large_folds, self._large_fold_at = 0, 0.0
-        """Folds in a row of many events, and the time of the last."""
+        """Number of consecutive large folds, and the time of the last one."""
         self._timer = WakeableTimer(clock)
         self._newest = self._newest_of_swarm = 0.0
-        """Times of the newest events ever read, of the engine's own and of the swarm's, each by its own clock."""
+        """Times of the newest local event and the newest swarm event, each by its own clock."""
         self._seen: dict[object, bool] = {}
-        """Identities of the newest events of this engine, more than it may replay; true for the engine's own, false for
-        those of the swarm."""
+        """Identities of this engine's newest events, more than it can replay.
+
+        True for local events, false for swarm events.
+        """
         self._unindexed: deque[Event] = deque(maxlen=_REMEMBERED)
-        """The newest events that are not in ``_own`` yet: it is needed only after a reconnect."""
+        """Newest events not yet in ``_seen``, which is needed only after a reconnect."""
         self._was_down = False
         """True if nothing listened at the engine's socket since the last session."""
         self._last_session_end = 0.0
@@ -83,8 +85,11 @@ class EventListener:
         """Start of the time in which events may be missing, until the replay has shown that none are."""
 
     async def listen(self) -> None:
-        """Reads until the stream ends, which it raises. An engine that opens no stream may still answer everything
-        else: then this is reported, lists are read more often, and opening the stream is tried again and again."""
+        """Reads until the stream ends, then raises the reason.
+
+        An engine that opens no stream may still serve everything else. That is reported, lists are polled more often,
+        and the stream is retried indefinitely.
+        """
         self._set_problem("")
         while True:
             try:
@@ -137,7 +142,7 @@ class EventListener:
                 await self._timer.wait(max(0.0, self._replay_until - self._clock.monotonic()))
             else:
                 await self._timer.wait(None)
-            # The same number a second counts as many, however long they were gathered.
+            # The threshold is a rate, so it scales with the collection time.
             many = MANY * (FLOOD_BATCH / LARGE_BATCH if self._large_folds > FLOOD_FOLDS else 1)
             if len(self._pending) >= many:
                 self._large_folds, self._large_fold_at = self._large_folds + 1, self._clock.monotonic()
@@ -152,7 +157,7 @@ class EventListener:
             await self._clock.sleep(LARGE_BATCH if self._large_folds else BATCH)
 
     def flush(self, max_events: int | None = None) -> None:
-        """Folds the events read so far, or the first ``most``."""
+        """Folds the events read so far, or only the first ``max_events``."""
         if not self._pending:
             return
         batch = self._pending[:max_events]
@@ -177,7 +182,7 @@ class EventListener:
             self._on_dirty()
 
     def _remember(self, events: Sequence[Event]) -> float | None:
-        """Remembers events for a reconnect; returns the time of the newest of the engine's own."""
+        """Remembers events for a reconnect; returns the time of the newest local one."""
         engine = EventSource.ENGINE
         engine_events = [e for e in events if e.source is engine]
         self._unindexed += engine_events
@@ -187,7 +192,7 @@ class EventListener:
         return newest
 
     def _seen_events(self) -> dict[object, bool]:
-        """Returns ``_own``, brought up to date."""
+        """Updates and returns ``_seen``."""
         self._seen.update({identity(e): e.scope != "swarm" for e in self._unindexed})
         self._unindexed.clear()
         if len(self._seen) > 2 * _REMEMBERED:
@@ -202,15 +207,15 @@ class EventListener:
         )
 
     def went_down(self) -> None:
-        """Notes that nothing listens at the engine's socket: whatever listens there next is another process."""
+        """Records that nothing listens on the engine's socket, so the next listener is a new process."""
         self._was_down = True
 
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
-        """Decides whether the engine is still the same process as before: a single known event proves it, since an
-        engine replays all that it kept after it.
+        """Decides whether the engine is still the same process.
 
-        It must be one of the engine's own. Those of the swarm carry the time at which the swarm recorded them, and a
-        restarted manager reads the records, and reports them, once more.
+        A single known event proves it, since an engine replays everything it kept after that event. It must be a local
+        event: swarm events carry the time at which the swarm recorded them, and a restarted manager reads and reports
+        them again.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -221,8 +226,11 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Tells whether known events of the swarm suffice as the proof: the engine cannot have kept any of its own, as
-        it kept ``new`` ones since, and it was there all the time."""
+        """Returns whether known swarm events are enough to prove continuity.
+
+        They are if the engine was never down and ``new`` later events have pushed all known local ones out of its
+        buffer.
+        """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)
 

@@ -1,7 +1,7 @@
-"""Questions to an engine, and the intervals of each kind.
+"""Engine queries and the polling interval of each kind.
 
-The budget, idle, on a swarm of 10,000 tasks of 1,000 services: one request and 100 kB a second. A kind's share is its
-bytes per second below; small answers may come often, large ones must be rare.
+The idle budget for a swarm of 1,000 services and 10,000 tasks is one request and 100 kB per second. Each kind's share
+is its bytes per second below: small responses may be frequent, large ones must be rare.
 """
 
 from __future__ import annotations
@@ -16,21 +16,21 @@ from backends.state.fold.inputs import Scope
 
 #: Minimum seconds between two requests of a kind, for whatever reason.
 GAP = 1.0
-#: The same while more than ``CROWD`` objects wait to be asked for: an engine that filters looks at all that it has.
+#: Minimum gap while more than ``BACKLOG`` objects wait to be queried: to filter, an engine scans all its objects.
 BACKLOG_GAP, BACKLOG = 2.0, 50
-#: Reports between two requests from which the next waits for so many seconds.
+#: With more than this many events between two requests, the next request waits this many seconds.
 LARGE_BACKLOG, LONG_GAP = 150, 4.0
-#: Known objects that are not on screen in one request, while crowd follows crowd. The others wait until it is calmer,
-#: or for the next whole listing.
+#: Known, off-screen objects per request during a sustained event flood. The others wait until it subsides, or for the
+#: next full listing.
 MAX_IDS_IN_FLOOD = 10
-#: ``GAP`` as a multiple of the last answer's duration: a slow connection has room for others, too.
+#: Minimum gap as a multiple of the last response time, which leaves room for other traffic on a slow connection.
 GAP_FACTOR = 3.0
 #: Seconds between the first event that makes something dirty and the request, so that one request serves many.
 DEBOUNCE = 0.15
-#: Maximum of IDs in one filtered request, some 70 kB of a header; an engine takes 1 MB (Go's
+#: Maximum IDs per filtered request, about 70 kB of headers; an engine accepts 1 MB (Go's
 #: ``http.DefaultMaxHeaderBytes``).
 MAX_IDS = 1000
-#: Number of IDs up to which a whole listing is never worth it.
+#: Up to this many IDs, a filtered request is always preferred to a full listing.
 FEW_IDS = 300
 
 
@@ -42,11 +42,11 @@ class PollRate(NamedTuple):
     longest: float
 
     def interval(self, size: int) -> float:
-        """Returns the seconds between two whole listings of ``size`` bytes."""
+        """Returns the seconds between two full listings of ``size`` bytes."""
         return min(self.longest, max(self.shortest, size / self.rate))
 
 
-#: Kinds that report changes as events are listed whole only to repair what was missed.
+#: Kinds that report changes as events are listed in full only to repair missed changes.
 REPAIR = {
     Kind.NODE: PollRate(5_000, 30.0, 120.0),
     Kind.CONTAINER: PollRate(20_000, 30.0, 300.0),
@@ -58,11 +58,11 @@ REPAIR = {
     Kind.SWARM: PollRate(1_000, 120.0, 300.0),
     Kind.ENGINE: PollRate(1_000, 30.0, 60.0),
 }
-#: The same while no events arrive.
+#: Replaces ``REPAIR`` while no events arrive.
 WITHOUT_EVENTS = PollRate(20_000, 5.0, 300.0)
 #: No event reports a replica that died on another node: counts are polled, as fast as their size allows.
 COUNTS = PollRate(40_000, 1.0, 120.0)
-#: The same while no list of services is on screen, or while tasks that are read anyway give the counts.
+#: Replaces ``COUNTS`` while no service list is on screen, or while polled tasks already provide the counts.
 COUNTS_BACKGROUND = PollRate(20_000, 15.0, 120.0)
 #: All tasks, requested only by a view of tasks.
 TASKS = PollRate(80_000, 2.0, 300.0)
@@ -72,16 +72,16 @@ TASKS_HOT = PollRate(40_000, 1.0, 10.0)
 TASKS_VISIBLE = PollRate(40_000, 1.0, 30.0)
 #: Tasks of other services that are short of replicas.
 TASKS_SHORT = PollRate(15_000, 3.0, 30.0)
-#: Seconds between questions where this engine is no manager, or the managers have no leader: that may be fixed at any
+#: Seconds between queries while this engine is not a manager, or the swarm has no leader: either can change at any
 #: time.
 ROLE_INTERVAL = 10.0
 PROBE_FIRST, PROBE_LAST = 5.0, 15.0
 
-#: Seconds between two repairs of a kind, or two signs of life, for each followed engine of a swarm, so that 300 nodes
-#: together get no more than some three questions a second.
+#: Seconds that each followed engine adds to the interval between repair listings or pings, so that 300 nodes together
+#: get at most about three queries per second.
 SECONDS_PER_ENGINE = 1.0
 
-#: Bytes of one object until a listing was measured.
+#: Estimated bytes per object, used until a listing has been measured.
 TYPICAL_SIZE = {
     Kind.NODE: 3_000,
     Kind.SERVICE: 3_000,
@@ -96,8 +96,11 @@ TYPICAL_SIZE = {
 
 
 def prefer_full_listing(ids: int, typical: int, full_size: int) -> bool:
-    """Tells whether a whole listing, of ``whole`` bytes as far as known, is no dearer than one of ``ids`` objects of
-    ``typical`` bytes: an engine that filters looks at all of them, too."""
+    """Returns whether a full listing of ``full_size`` bytes costs no more than one of ``ids`` objects of ``typical``
+    bytes each.
+
+    To filter, an engine scans all objects anyway.
+    """
     return ids > FEW_IDS and ids * typical * 4 > full_size
 
 
@@ -105,7 +108,10 @@ NEVER = float("-inf")
 
 
 class EngineQuery(NamedTuple):
-    """Request to an engine. ``scope`` is ``None`` for a whole listing; ``network`` asks for one network's endpoints."""
+    """A request to an engine.
+
+    ``scope`` is ``None`` for a full listing; ``network`` requests one network's endpoints.
+    """
 
     kind: Kind
     scope: Scope | None = None
@@ -113,7 +119,7 @@ class EngineQuery(NamedTuple):
 
     @property
     def filters(self) -> Filters | None:
-        """Filters of the request, in the Engine API's words."""
+        """The request's Engine API filters."""
         if self.scope is None:
             return None
         if self.scope.services:
@@ -125,60 +131,56 @@ class EngineQuery(NamedTuple):
 
 @dataclass(slots=True)
 class PollState:
-    """Request times of one kind, and the reasons to ask again. Times are monotonic seconds."""
+    """Request times of one kind, and the reasons to query it again. Times are monotonic seconds."""
 
     sent_at: float = NEVER
     full_at: float = NEVER
-    """Request time of the last whole listing that was answered."""
+    """Request time of the last successful full listing."""
     needs_full: bool = False
-    """True if a whole listing is wanted at once."""
+    """True if a full listing is due immediately."""
     needs_full_since: float = NEVER
     needs_full_newest: float = NEVER
-    """Time of the newest reason for a whole listing: its cause may be missing in an answer that covers the first
-    one."""
+    """Time of the latest reason for a full listing; a response that covers the first reason may miss this one."""
     dirty: dict[str, float] = field(default_factory=dict)
     """IDs reported by events, with the time of the first event."""
     newest: dict[str, float] = field(default_factory=dict)
-    """The same with the time of the newest event, which may be missing in an answer that covers the first one."""
+    """Like ``dirty``, with the time of the latest event; a response that covers the first event may miss this one."""
     maybe_urgent: set[str] = field(default_factory=set)
-    """Those of ``dirty`` that may be new or on screen: in a flood the others are thousands."""
+    """The ``dirty`` IDs that may be new or on screen. During a flood there are thousands of others."""
     event_count: int = 0
     previous_event_count: int = 0
-    """Reports of objects since the last request, and between the last two."""
+    """Events since the last request, and between the last two requests."""
     busy: bool = False
     size: int = 0
     took: float = 0.0
-    """Seconds that the last answer took."""
+    """Duration of the last request in seconds."""
     failures: int = 0
     not_before: float = NEVER
 
     @property
     def flooded(self) -> bool:
-        """True while a crowd of reports came before the last request, and another one waits."""
+        """True if a flood of events preceded the last request and another is pending."""
         return min(self.previous_event_count, len(self.dirty)) > BACKLOG
 
     def request_full(self, now: float) -> None:
-        """Calls for a whole listing."""
         if not self.needs_full:
             self.needs_full, self.needs_full_since = True, now
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Notes a request for a whole listing: no other is wanted, except for changes after ``settled``."""
+        """Records a request for a full listing. Another is needed only for changes after ``settled``."""
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
         self.needs_full_since = self.needs_full_newest
 
     def mark_dirty(self, id: str, now: float) -> None:
-        """Notes that an event reported the object."""
         self.dirty.setdefault(id, now)
         self.newest[id] = now
         self.maybe_urgent.add(id)
         self.event_count += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
-        """Notes a request for these objects: clean, except for changes after ``settled``, which are requested once
-        more."""
+        """Records a request for these objects. They become clean, unless they changed after ``settled``."""
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:
                 continue

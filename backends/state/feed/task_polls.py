@@ -1,4 +1,4 @@
-"""Polling of tasks, which send no events: chooses the services that are read next."""
+"""Polls tasks, which send no events: chooses the services whose tasks are read next."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from backends.model import Kind, Service, Snapshot
 from backends.state.feed.queries import DEBOUNCE, NEVER, TASKS_HOT, TASKS_SHORT, TASKS_VISIBLE, TYPICAL_SIZE, PollRate
 from backends.state.grouping import Grouping
 
-#: Maximum of services in one request.
+#: Maximum services per request.
 MAX_SERVICES = 50
-#: Maximum of services that are followed closely; others are read once.
+#: Maximum services that are polled frequently; others are read once.
 MAX_HOT = 100
-#: Number of changed services up to which all are read at once; more are read at a measured pace.
+#: Up to this many changed services are read at once; more are rate-limited.
 MANY_SERVICES = 10
 #: Seconds for which a service's tasks are followed closely after a change.
 ROLLOUT = 15.0
-#: Seconds within which polls that fall due are made together.
+#: Polls that are due within this many seconds are combined.
 _COALESCE_WINDOW = 0.4
 
 
@@ -42,7 +42,7 @@ class TaskPolls:
         return len(self._dirty) > MANY_SERVICES
 
     def mark_dirty(self, services: Iterable[str], now: float) -> None:
-        """Notes a change of these services: their tasks are read soon, and often for a while."""
+        """Records that these services changed: their tasks are read soon, and frequently for a while."""
         for id in services:
             if len(self._hot) < MAX_HOT or id in self._hot:
                 self._hot[id] = now + ROLLOUT
@@ -51,20 +51,22 @@ class TaskPolls:
             self._newest[id] = now
 
     def pace(self, services: int, rate: PollRate = TASKS_VISIBLE) -> float:
-        """Returns the seconds between two reads of the tasks of so many services on screen."""
+        """Returns the seconds between two reads of the tasks of this many services."""
         size = (self._size or 5.0 * TYPICAL_SIZE[Kind.TASK]) * min(services, MAX_SERVICES)
         return rate.interval(int(size))
 
     def due(
         self, now: float, snapshot: Snapshot, seen: frozenset[str], flooded: bool = False
     ) -> tuple[float | None, tuple[str, ...]]:
-        """Returns (time of the next poll, services to ask for then); ``(None, ())`` where there is nothing to poll.
-        ``seen`` are the services whose tasks are on screen. While ``flooded`` with changes of services, only those
-        and the ones short of replicas are read: the others would have changed again before their turn."""
+        """Returns (time of the next poll, services to query then), or ``(None, ())`` if there is nothing to poll.
+
+        ``seen`` are the services whose tasks are on screen. While ``flooded`` with service changes, only those and the
+        services short of replicas are read: the others would change again before their turn.
+        """
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
         on_screen, seen = seen, seen & services.keys() - self._hot.keys()
-        # Of hundreds, a few at a time and each in its turn: large answers keep keys waiting.
+        # With hundreds of services, poll a few at a time: large responses block keyboard input.
         in_turns = flooded or len(self._dirty) > MAX_HOT
         hot = on_screen & self._hot.keys() if in_turns else self._hot.keys()
         all_short = _SHORT.ids(services, "")
@@ -77,7 +79,7 @@ class TaskPolls:
                 when.update({id: read.get(id, NEVER) + step for id in members})
                 continue
             for id in members:
-                # Services that are short for long without any change are polled less and less.
+                # Services that stay short of replicas without changing are polled less and less often.
                 backoff = 1 + self._unchanged.get(id, 0) // 4
                 when[id] = read.get(id, NEVER) + min(rate.longest, pace * backoff)
         # A few changed services are read at once; many that change all the time, at the pace of a rollout, and
@@ -105,7 +107,7 @@ class TaskPolls:
         return first, tuple(id for _, id in soon[:MAX_SERVICES])
 
     def on_sent(self, services: Iterable[str], now: float) -> None:
-        """Notes that a request for their tasks is under way."""
+        """Records that the tasks of these services were requested."""
         services = tuple(services)
         if self.backlogged and not self._dirty.keys().isdisjoint(services):
             self._backlog_sent_at = now
@@ -114,7 +116,7 @@ class TaskPolls:
         self._settle(services, now)
 
     def on_response(self, services: tuple[str, ...], size: int, changed: frozenset[str], now: float) -> None:
-        """Notes the answer; ``changed`` are the services whose tasks differ from before."""
+        """Records a response; ``changed`` are the services whose tasks differ from before."""
         if services:
             self._size = size / len(services)
         for id in services:
@@ -126,14 +128,13 @@ class TaskPolls:
                 self._unchanged[id] = self._unchanged.get(id, 0) + 1
 
     def all_read(self, snapshot: Snapshot, now: float) -> None:
-        """Notes an answer with all tasks that was requested at ``now``."""
+        """Records a response with all tasks that was requested at ``now``."""
         for id in snapshot.services:
             self._read[id] = now
         self._settle(tuple(self._dirty), now)
 
     def _settle(self, services: Iterable[str], sent_at: float) -> None:
-        """Drops reports older than the question; newer ones, or those of a moment before, may be missing in the
-        answer."""
+        """Clears changes older than the request. The response may miss newer ones, and those from just before it."""
         for id in services:
             newest = self._newest.pop(id, NEVER)
             if newest > sent_at - DEBOUNCE / 5:
@@ -149,7 +150,7 @@ class TaskPolls:
                 del store[id]
 
     def reset(self) -> None:
-        """Makes every service due, since the connection was lost meanwhile."""
+        """Makes every service due, e.g. after a lost connection."""
         self._read.clear()
 
 

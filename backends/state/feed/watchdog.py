@@ -1,4 +1,4 @@
-"""Presence of one engine: whether it still answers, and what is reported until that is known."""
+"""Checks whether an engine still responds, and provides the message to show in the meantime."""
 
 from __future__ import annotations
 
@@ -12,16 +12,15 @@ from backends.state.feed.clock import Clock
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.fetcher import Fetcher
 
-#: Seconds without a sign of life after which an engine is pinged.
+#: Seconds without data after which an engine is pinged.
 IDLE_BEFORE_PING = 10.0
-#: The same while a question is open.
+#: Replaces ``IDLE_BEFORE_PING`` while a query is in flight.
 BUSY_BEFORE_PING = 4.0
-#: Seconds for the answer: until the silence is reported, and then until the engine counts as gone.
+#: Ping timeouts in seconds: until the engine is reported as unresponsive, and then until it counts as lost.
 FIRST_PING_TIMEOUT, PING_TIMEOUT = 2.0, 5.0
 NOT_RESPONDING = "The engine does not answer just now."
 SLOW = "The connection to the engine is slow."
-#: Bytes over a shared connection within a few seconds that show an answer arriving in parts; keepalives alone are
-#: fewer.
+#: Bytes on a shared connection within a few seconds that indicate a response in transit; keepalives alone are fewer.
 _MIN_PROGRESS_BYTES = 1000
 
 
@@ -29,19 +28,19 @@ class _Received(NamedTuple):
     """Amount of data received from an engine so far."""
 
     read: int
-    """Bytes of complete answers, and of streams."""
+    """Bytes of complete responses and of streams."""
     parts: int
-    """Parts of answers."""
+    """Number of partial reads."""
     shared_bytes: int
     """Bytes received over a shared connection, read or not."""
 
     def more_than(self, before: _Received) -> bool:
-        """Tells whether anything arrived since, even a part of an answer."""
+        """Returns whether anything arrived since ``before``, even part of a response."""
         return self[:2] != before[:2] or self.shared_bytes - before.shared_bytes > _MIN_PROGRESS_BYTES
 
 
 class EngineWatchdog:
-    """Watchdog of one engine."""
+    """Pings an idle or stalled engine to detect that it hangs."""
 
     def __init__(
         self,
@@ -52,13 +51,18 @@ class EngineWatchdog:
         on_change: Callable[[], None],
         min_idle: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """``changed`` is called when ``problem`` changes; ``aside`` is the minimum time for which an engine that is one
-        of many may be quiet: a cut connection is noticed in other ways, so this is for engines that hang."""
+        """``on_change`` is called when ``problem`` changes.
+
+        ``min_idle`` returns how long one of many engines may be idle before a ping. Broken connections are detected
+        elsewhere; this only catches hung engines.
+        """
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
         self._on_change = on_change
         self.problem = ""
-        """Sentence if it is silent, but not known to be gone yet, or if the connection is slow; else empty."""
+        """Message if the engine is unresponsive but not yet considered lost, or if the connection is slow; else
+        empty.
+        """
 
     def reset(self) -> None:
         self.problem = ""
@@ -73,9 +77,12 @@ class EngineWatchdog:
         return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
 
     async def ping(self, limit: float = PING_TIMEOUT) -> bool:
-        """Tells whether the engine itself answers within ``limit`` seconds, whatever its swarm does, or sends anything
-        else meanwhile. Where the connection has no room for the ping, it is enough that it stands: its owner reports
-        its end."""
+        """Returns whether the engine responds, or sends any other data, within ``limit`` seconds, regardless of its
+        swarm.
+
+        If the shared connection has no free session for the ping, the engine counts as alive: the connection's owner
+        reports a loss.
+        """
         sent_at, before = self._clock.monotonic(), self._received()
         try:
             async with asyncio.timeout(2 * limit):
@@ -94,8 +101,10 @@ class EngineWatchdog:
         return True
 
     async def watch(self) -> None:
-        """Pings the engine after a quiet time, since one that hangs ends no stream. Raises ``TimedOut`` when it is
-        gone."""
+        """Pings the engine when it is idle, since a hung engine does not close its streams.
+
+        Raises ``TimedOut`` if it does not respond.
+        """
         while True:
             min_idle = self._min_idle()
             await self._clock.sleep(max(BUSY_BEFORE_PING / 2, min_idle / 10))
@@ -117,5 +126,4 @@ class EngineWatchdog:
 
 
 def unresponsive_error() -> TimedOut:
-    """Returns the error for an engine that does not answer."""
     return TimedOut("The engine does not answer any more.", hint="It may hang, or the connection may be cut.")

@@ -76,11 +76,11 @@ FIELDS = {
     Kind.SECRET: "secrets",
 }
 _STACKED = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET})
-#: Seconds after which nothing is kept of an object that is gone: no answer is under way for so long.
+#: Seconds after which a removed object is forgotten entirely: no request is in flight for that long.
 TOMBSTONE_TTL = 600.0
-#: ``Snapshot.as_of`` is searched for such objects whenever it has grown by so many.
+#: ``Snapshot.as_of`` is swept for such objects each time it has grown by this many entries.
 _SWEEP = 1024
-#: The builtin ``id`` stands for any order.
+#: The builtin ``id`` gives an arbitrary order.
 _BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,), id) for kind in LOCAL_KINDS}
 
 
@@ -100,7 +100,7 @@ def writable(source: Mapping[K, V]) -> dict[K, V]:
 
 
 class SnapshotDraft:
-    """Changes to one snapshot, with the resulting events and questions."""
+    """Changes to one snapshot, with the resulting events and the objects to query."""
 
     def __init__(self, base: Snapshot) -> None:
         self.base = base
@@ -130,7 +130,7 @@ class SnapshotDraft:
         return self.all(kind).get(id)
 
     def maybe_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns IDs among which are all of a node's own objects of a kind, without a look at other nodes."""
+        """Returns a superset of the IDs of a node's local objects of a kind, without scanning other nodes."""
         return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
 
     @property
@@ -158,7 +158,7 @@ class SnapshotDraft:
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
-        """Returns the time of the last whole listing of a kind on ``node_id``, or (``swarm``) of the whole swarm."""
+        """Returns the time of the last full listing of a kind on ``node_id`` or, with ``swarm``, of the whole swarm."""
         if swarm:
             return cast("Mapping[Kind, float]", self.field("listed")).get(kind)
         return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))
@@ -171,14 +171,14 @@ class SnapshotDraft:
     # -- changing ---------------------------------------------------------------------------------------
 
     def map(self, name: str) -> dict[Any, Any]:
-        """Returns a map of the snapshot, to be changed."""
+        """Returns a writable copy of one of the snapshot's maps."""
         mapping = self._maps.get(name)
         if mapping is None:
             mapping = self._maps[name] = self._fields[name] = writable(getattr(self.base, name))
         return mapping
 
     def set(self, name: str, value: object) -> None:
-        """Replaces a field that is no map."""
+        """Replaces a field that is not a map."""
         if self.field(name) != value:
             self._values[name] = self._fields[name] = value
 
@@ -199,7 +199,7 @@ class SnapshotDraft:
         by_id: dict[str, Value] = {item.id: item for item in items}  # type: ignore[attr-defined]
         self.map(FIELDS[kind]).update(by_id)
         self._written[kind].update(by_id)
-        # As ``Key(kind, id)``, in a third of its time.
+        # Equivalent to ``Key(kind, id)``, but three times as fast.
         self._keys.update(map(tuple.__new__, repeat(Key), zip(repeat(kind), by_id)))
         if by_id:
             self._kinds.add(kind)
@@ -216,12 +216,12 @@ class SnapshotDraft:
                 self._restack = True
 
     def mark(self, key: Key, at: float) -> None:
-        """Remembers that ``key`` was reported individually at that time."""
+        """Records that ``key`` was reported individually at time ``at``."""
         previous = self.reported_at(key)
         if previous is None or previous < at:
             as_of = self.map("as_of")
             as_of[key] = at
-            # A whole listing clears them away, too, but a kind that is not on screen has none.
+            # A full listing also clears these, but kinds that are not on screen are not listed.
             if previous is None and len(as_of) % _SWEEP == 0:
                 for old in [
                     k for k, reported in as_of.items() if reported < at - TOMBSTONE_TTL and self.get(*k) is None
@@ -233,22 +233,22 @@ class SnapshotDraft:
         self._kinds.add(key.kind)
 
     def listed_first(self, kind: Kind) -> None:
-        """Notes that a kind was listed for the first time, even if there is none of it."""
+        """Records that a kind was listed for the first time, even if the listing was empty."""
         self._kinds.add(kind)
 
     def link_changed(self) -> None:
-        """Notes a change of a link, the engine's info or the manager's trouble."""
+        """Records a change of a link, the engine's info or the manager problem."""
         self._links = True
 
     def touch(self, at: float) -> None:
-        """Notes that the snapshot is at least as new as ``at``."""
+        """Records that the snapshot is at least as new as ``at``."""
         if at > self.field("taken"):
             self._values["taken"] = self._fields["taken"] = at
 
     # -- the result -------------------------------------------------------------------------------------
 
     def snapshot(self) -> Snapshot:
-        """Returns the changed snapshot; the very same one where nothing changed."""
+        """Returns the changed snapshot, or the original object if nothing changed."""
         if self._restack:
             self._rebuild_stacks()
         fields: dict[str, Any] = {name: MappingProxyType(mapping) for name, mapping in self._maps.items()}

@@ -1,4 +1,4 @@
-"""Folding of engine events: some carry the new state and are applied, the others tell what to ask again."""
+"""Folds engine events: those that carry the new state are applied, the others mark objects to query again."""
 
 from __future__ import annotations
 
@@ -14,8 +14,11 @@ from backends.state.fold.inputs import Dirty
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:
-    """Applies events in their order. An event older than the known state of its object changes nothing, so duplicates
-    do no harm. Everything that a ``replay`` would make dirty is listed anyway."""
+    """Applies events in order.
+
+    An event older than the known state of its object changes nothing, so duplicates are harmless. A ``replay`` marks
+    nothing dirty, since everything is listed afterwards anyway.
+    """
     before = set(draft.dirty) if replay else None
     draft.replaying = replay
     leader = leader_of(draft.nodes) if draft.field("clocks") else ""
@@ -36,8 +39,9 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
 
 
 def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
-    """Removes an object of a kind whose IDs are never reused. Remembers the removal, so that a listing that was under
-    way does not bring the object back."""
+    """Removes an object of a kind whose IDs are never reused, and records the removal so that an in-flight listing does
+    not bring it back.
+    """
     if draft.get(kind, id) is None:
         base = draft.listed(kind, event.node_id) or draft.listed(kind, "", swarm=True)
         if base is not None and event.time <= base:
@@ -48,7 +52,7 @@ def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
 
 
 def _is_outdated(draft: SnapshotDraft, event: Event, key: Key) -> bool:
-    """Tells whether the known state of a local object is newer than the event."""
+    """Returns whether the known state of a local object is newer than the event."""
     base = draft.listed(key.kind, event.node_id)
     if base is not None and event.time <= base:
         return True
@@ -100,7 +104,7 @@ def _renamed(c: Container, e: Event) -> Container:
     return c if not e.name or c.name == e.name else replace(c, name=e.name)
 
 
-#: Events with a container's new state; all others leave it as it is.
+#: Events that carry a container's new state; all others leave it unchanged.
 _STATES: dict[str, Callable[[Container, Event], Container]] = {
     "start": _started,
     "restart": _restarted,
@@ -170,8 +174,11 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _left_node(draft: SnapshotDraft, event: Event) -> bool:
-    """Tells whether only the node's part of a swarm network was removed, as it is with the last task there. An engine
-    that does not see the swarm has no more of the network than that."""
+    """Returns whether only this node's part of a swarm network was removed, which happens when its last task there
+    ends.
+
+    An engine that cannot see the swarm knows only that part of the network.
+    """
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
     if network is None or not network.is_swarm or event.scope != "local":
@@ -243,8 +250,7 @@ def _image(draft: SnapshotDraft, event: Event) -> None:
 
 
 # -- the swarm's own ------------------------------------------------------------------------------------
-# Their times are of the leader's clock, so that they are never compared with ours: a doubled event only
-# causes the same question twice.
+# Their times are by the leader's clock, so they are never compared with ours: a duplicate event only repeats a query.
 
 
 def _service(draft: SnapshotDraft, event: Event) -> None:
@@ -257,8 +263,10 @@ def _service(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _apply_replicas(draft: SnapshotDraft, event: Event) -> None:
-    """Applies the new number of replicas before the listing that reports the rest. Ignores a replay, since later
-    listings are newer."""
+    """Applies the new replica count ahead of the listing that reports the rest.
+
+    Ignores replays, since later listings are newer.
+    """
     replicas = event.attributes.get("replicas.new", "")
     service = draft.services.get(event.id)
     if draft.replaying or service is None or service.replicas is None or not replicas.isdigit():
@@ -270,7 +278,7 @@ def _apply_replicas(draft: SnapshotDraft, event: Event) -> None:
 def _node(draft: SnapshotDraft, event: Event) -> None:
     action = base_action(event)
     attributes = event.attributes
-    # Managers record a node anew for many reasons that its event does not name.
+    # Managers update a node for many reasons that its event does not name.
     if action != "update" or any(f"{name}.new" in attributes for name in ("role", "leader", "reachability")):
         # Roles, leader and counts of managers are part of an engine's info.
         draft.dirty.add(Dirty(Kind.ENGINE, "whole", "", event.node_id))

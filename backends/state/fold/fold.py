@@ -1,4 +1,4 @@
-"""The only way from one snapshot to the next: pure, from inputs to a new value."""
+"""The pure function that computes the next snapshot from inputs; snapshots change in no other way."""
 
 from __future__ import annotations
 
@@ -37,10 +37,10 @@ class FoldResult(Struct, frozen=True):
     """Result of a batch of inputs."""
 
     snapshot: Snapshot
-    """The identical object where nothing changed."""
+    """The original object if nothing changed."""
     changes: Changes
     events: tuple[Event, ...]
-    """For the event log, in the order of the inputs: engine events with their text, derived ones, marks."""
+    """For the event log, in input order: described engine events, derived events and markers."""
     dirty: frozenset[Dirty]
     """Objects that must be requested again."""
 
@@ -177,7 +177,7 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
 
 
 def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
-    """Limits known times to the present after the clock was set back."""
+    """Caps recorded times at the present after the clock was set back."""
     names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
         late = [key for key, at in draft.field(name).items() if at > change.at]

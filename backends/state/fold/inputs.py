@@ -1,4 +1,4 @@
-"""Inputs of ``fold``, and the questions that they leave."""
+"""Inputs of ``fold``, and the dirty markers that it returns."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from backends.model import ClockOffset, EngineInfo, Event, Kind, Link, Network, Swarm, Value
 
-#: Kinds that each node has for itself; networks are of either sort, by their scope.
+#: Kinds that are local to each node; a network is local or swarm-wide depending on its scope.
 LOCAL_KINDS = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 #: Kinds that only managers can list.
 SWARM_KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.CONFIG, Kind.SECRET})
@@ -21,15 +21,16 @@ class Dirty(NamedTuple):
 
     kind: Kind
     scope: Literal["id", "service", "node", "whole", "endpoints"]
-    """``id`` one object; ``service`` the tasks of one; ``node`` the tasks on one; ``whole`` all of the kind;
-    ``endpoints`` an inspection of one network."""
+    """``id``: one object; ``service``: a service's tasks; ``node``: a node's tasks; ``whole``: all of the kind;
+    ``endpoints``: an inspection of one network.
+    """
     id: str = ""
     node_id: str = ""
     """Node whose engine reported it."""
 
 
 class Scope(Struct, frozen=True):
-    """Request of a partial listing; objects in it that the answer lacks are gone."""
+    """Filter of a partial listing. Requested objects that are missing from the response no longer exist."""
 
     ids: frozenset[str] = frozenset()
     """Ids as in ``Key.id``."""
@@ -38,21 +39,24 @@ class Scope(Struct, frozen=True):
 
 
 class Listing(Struct, frozen=True):
-    """Answer to a listing."""
+    """Response to a list request."""
 
     kind: Kind
     items: Sequence[Value]
     at: float
-    """Request time, by the engine's clock: the answer includes all earlier changes."""
+    """Request time by the engine's clock: the response includes all earlier changes."""
     node_id: str = ""
-    """Node whose engine answered."""
+    """Node whose engine responded."""
     scope: Scope | None = None
-    """``None`` for a whole listing."""
+    """``None`` for a full listing."""
     authority: bool = True
-    """True if the engine can speak for the whole swarm: a manager with quorum."""
+    """True if the engine is authoritative for the whole swarm: a manager with quorum."""
     start: int = 0
     stop: int | None = None
-    """Slice of a whole listing's items that is folded now. What it lacks is dropped with the slice that has no end."""
+    """Slice of a full listing's items to fold now.
+
+    Missing objects are dropped with the last slice, whose ``stop`` is ``None``.
+    """
 
     @property
     def complete(self) -> bool:
@@ -61,7 +65,7 @@ class Listing(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class EngineEvents:
-    """Events from an engine's stream, in the order they came."""
+    """Events from an engine's stream, in order of arrival."""
 
     events: Sequence[Event]
     replay: bool = False
@@ -69,7 +73,7 @@ class EngineEvents:
 
 
 class EngineInfoReceived(Struct, frozen=True):
-    """Info of an engine. ``primary`` is the one we are started on."""
+    """An engine's info. The ``primary`` engine is the one the program was started on."""
 
     info: EngineInfo
     at: float
@@ -89,11 +93,11 @@ class NetworkInspected(Struct, frozen=True):
     network: Network
     at: float
     node_id: str = ""
-    """Node whose engine answered; it knows its own endpoints only."""
+    """Node whose engine responded; it knows only its own endpoints."""
 
 
 class LinkChanged(Struct, frozen=True):
-    """Connection state of an engine. ``node_id`` empty is the one we are started on."""
+    """Connection state of an engine. ``node_id`` is empty for the primary engine."""
 
     link: Link
     node_id: str = ""
@@ -106,7 +110,7 @@ class ManagerProblem(Struct, frozen=True):
 
 
 class ClockChanged(Struct, frozen=True):
-    """Setback of an engine's clock: no known time counts as later than ``at``, its present time."""
+    """An engine's clock was set back: recorded times are capped at ``at``, its current time."""
 
     at: float
     node_id: str = ""
@@ -121,13 +125,13 @@ class ClockMeasured(Struct, frozen=True):
 
 
 class NodeLeft(Struct, frozen=True):
-    """Removal of a node from the swarm: its engine is not asked again, and its own objects are no longer shown."""
+    """A node was removed from the swarm: its engine is no longer queried, and its local objects are dropped."""
 
     node_id: str
 
 
 class StreamMark(Struct, frozen=True):
-    """End or return of an engine's event stream."""
+    """An engine's event stream ended or resumed."""
 
     at: float
     ended: bool

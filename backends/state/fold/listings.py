@@ -1,6 +1,6 @@
-"""Folding of listings: each replaces the known objects, and those that it lacks are gone.
+"""Folds listings: each replaces the known objects and removes those that it lacks.
 
-Tasks send no events: theirs are derived from the difference of two listings.
+Tasks send no events, so theirs are derived from the difference between two listings.
 """
 
 from __future__ import annotations
@@ -20,14 +20,17 @@ from backends.state.wording import exit_text, short_image
 
 V = TypeVar("V", bound=Value)
 
-#: Seconds for which removals are remembered beyond a listing, for listings of other nodes under way.
+#: Seconds for which removals are remembered after a listing, for in-flight listings of other nodes.
 _REMOVAL_TTL = 60.0
-#: Every listed value has an ID, which ``Value`` does not say.
+#: Every listed value has an ID, although ``Value`` does not declare one.
 _id: Callable[[Value], str] = attrgetter("id")
 
 
 def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
-    """Applies one answer. Objects reported by an event, or a later answer, since the request keep their newer state."""
+    """Applies one listing.
+
+    Objects that an event or a later response has reported since the request keep their newer state.
+    """
     if listing.kind is Kind.TASK:
         _tasks(draft, listing)
     else:
@@ -99,7 +102,7 @@ def _reported_after(draft: SnapshotDraft, key: Key, at: float) -> bool:
 
 
 def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | None) -> bool:
-    """Tells whether the absence of ``known`` from the listing means that it is gone."""
+    """Returns whether the absence of ``known`` from the listing means that it was removed."""
     if known is None:
         return False
     if listing.kind not in LOCAL_KINDS:
@@ -136,7 +139,7 @@ def _apply_item(draft: SnapshotDraft, listing: Listing, item: Value) -> None:
 
 def _container(draft: SnapshotDraft, old: Container, new: Container, listing: Listing, later: bool) -> None:
     if later:
-        # Events have reported its state since; the other fields may be taken, but may also be older.
+        # Events have since reported its state; the other fields are applied, but may be outdated.
         new = replace(
             new,
             name=old.name,
@@ -152,13 +155,13 @@ def _container(draft: SnapshotDraft, old: Container, new: Container, listing: Li
         new = replace(new, since=old.since)
     if new == old:
         return
-    # The engine's words count up with time ("Up 3 minutes"): that is no change of the container.
+    # The status text changes with time ("Up 3 minutes"), which is not a change of the container.
     quiet = new.status != old.status and replace(new, status=old.status) == old
     draft.put(Kind.CONTAINER, new.id, new, quiet=quiet)
 
 
 def _same_start(old: float | None, new: float | None, at: float) -> bool:
-    """Tells whether a start computed from words as coarse as "Up 3 days" may be the known one."""
+    """Returns whether a start time derived from text as coarse as "Up 3 days" could equal the known one."""
     if old is None or new is None:
         return old is new
     age = at - new
@@ -172,7 +175,7 @@ def _same_start(old: float | None, new: float | None, at: float) -> bool:
 
 
 def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
-    """Drops the tasks of services that were removed: only a listing of all tasks would tell that they are gone."""
+    """Drops the tasks of removed services, which only a listing of all tasks would otherwise remove."""
     services = draft.services
     gone = {
         id for id, read in draft.field("tasks_of").items() if id and id not in services and read < at - TOMBSTONE_TTL
@@ -191,7 +194,7 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
         return
     requested = listing.scope.services if listing.scope is not None else None
     items = cast(Iterable[Task], listing.items)
-    # An earlier answer about all does not undo a later one about a single service.
+    # An older full listing must not overwrite a newer one of a single service.
     tasks = [
         t for t in items if (requested is None or t.service_id in requested) and before.get(t.service_id, 0.0) <= at
     ]
@@ -228,7 +231,7 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
             del draft.map("tasks_of")[name]
 
 
-#: States worth an event, with their colour class. Those from assigned to starting are not.
+#: States that produce an event, with their severity. Those from assigned to starting do not.
 _EVENT_SEVERITY = {
     "running": "ok",
     "complete": "",
@@ -240,8 +243,11 @@ _EVENT_SEVERITY = {
 
 
 def derive_task_events(draft: SnapshotDraft, differing: Sequence[tuple[Task | None, Task]], at: float) -> list[Event]:
-    """Derives the events of tasks between two listings, of which the later was requested at ``at``; in order of time.
-    ``differing`` are (before, now); the draft has the new state."""
+    """Derives task events, in time order, from the difference between two listings.
+
+    ``differing`` holds (old, new) pairs, ``at`` is the request time of the later listing, and the draft has the new
+    state.
+    """
     events: list[Event] = []
     slots: dict[tuple[str, int], list[Task]] = {}
     if any(new.state == "running" and new.slot for _, new in differing):
@@ -299,7 +305,7 @@ def _text(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
 
 
 def _describe_node(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
-    """Returns the task's node, and the one where its slot was before, if elsewhere."""
+    """Describes the task's node, or the node that its slot moved from."""
     earlier = [t for t in slot if t.id != task.id and (t.created or 0.0) < (task.created or 0.0)]
     before = max(earlier, key=lambda t: t.created or 0.0, default=None) if task.slot else None
     if before is not None and before.node_id and before.node_id != task.node_id:

@@ -1,4 +1,4 @@
-"""The last row: at most eight keys of the focused pane, and where the rest is."""
+"""The footer: at most eight key hints for the focused pane, plus the command and help keys."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from tui.actions.spec import ActionContext, ActionSpec
 from tui.text.fit import width as cells
 from tui.text.span import Line, Span
 
-#: More keys than this nobody reads.
+#: Maximum number of key hints.
 MAX_HINTS = 8
-#: Minimum width for three columns between keys; narrower footers have two.
+#: Minimum width for a three-cell gap between hints; narrower footers use two.
 _WIDE = 100
 
 
 def footer_actions(
     keymap: Keymap, context: ActionContext, *, kind: Kind | None, pane: str = "list"
 ) -> tuple[ActionSpec, ...]:
-    """The actions that the footer may show, most important first; each title once."""
+    """Returns the actions that the footer may show, most important first, one per key."""
     by_key: dict[str, ActionSpec] = {}
     ranked = [action for action in keymap.actions_in(view=context.location.view, kind=kind, pane=pane) if action.footer]
     searched = bool(context.location.filter)
-    # A page's own keys come before what can be done to the object it is about.
+    # A page's own keys come before the actions on its object.
     for action in sorted(ranked, key=lambda a: (a.heading != "Page", not (searched and a.searching), a.footer)):
         if action.keys and action.keys[0] not in by_key:
             by_key[action.keys[0]] = action
@@ -40,8 +40,11 @@ def footer(
     kind: Kind | None = None,
     pane: str = "list",
 ) -> Line:
-    """Draws the footer, ``width`` cells wide: keys of the pane on the left, dimmed where they do not apply now, and
-    ``: command  ? help`` at the right end. ``kind`` is that of the row under the cursor, else of the list."""
+    """Renders the footer, ``width`` cells wide.
+
+    The pane's keys are on the left, dimmed if unavailable, and ``: command  ? help`` is on the right. ``kind`` is the
+    kind of the row under the cursor, or else of the list.
+    """
     gap = "   " if width >= _WIDE else "  "
     right = _right_hints(keymap)
     room = width - 1 - _width(right) - 2
@@ -49,7 +52,7 @@ def footer(
         (action, availability(action, context) is True)
         for action in footer_actions(keymap, context, kind=kind, pane=pane)
     ]
-    # The way back has its place kept; at the top, where there is none, it is not shown.
+    # Reserve space for "back"; it is hidden at the top level.
     back = [_hint(action, True) for action, applies in shown if action.id == "back" and applies]
     room -= sum(_width(words) + len(gap) for words in back)
     parts: list[list[Span]] = []
@@ -78,9 +81,11 @@ def mode_footer(
     without: frozenset[str] = frozenset(),
     leave: str = "back",
 ) -> Line:
-    """The last row of a page that takes its own keys: those of the modes it is in, then help and the way back. Never
-    more than eight, nor more than fit; short words where there is little room. ``words`` says what an action is
-    called just now, ``without`` leaves some out, ``leave`` is what the way back does (empty: a mode has its key)."""
+    """Renders the footer of a page that handles its own keys: the keys of its active modes, then help and back.
+
+    Shows at most eight hints, with short labels if space is tight. ``labels`` overrides action titles, ``without``
+    hides actions, and ``leave`` labels the back key (empty if a mode binds that key).
+    """
     groups: dict[str, list[ActionSpec]] = {}
     for action in sorted(keymap.own.of(modes), key=lambda action: action.footer):
         if action.footer and action.id not in without and availability(action, context) is True:
@@ -109,7 +114,7 @@ def _pair(members: Sequence[ActionSpec], labels: Mapping[str, str], short: bool)
 
 
 def _usable_key(keymap: Keymap, action_id: str, typed: bool) -> str:
-    """The first key of an action that does it here: where one types, characters do not."""
+    """Returns the action's first usable key; printable characters are not usable in text input."""
     action = keymap.by_id(action_id)
     keys = [key for key in action.keys if not (typed and is_typed(key))] if action is not None else []
     return display(keys[0]) if keys else ""

@@ -1,4 +1,4 @@
-"""The keys of forms; what each does is in ``tui.forms.keys`` and ``tui.screens.form.page``."""
+"""Key bindings of forms; the handlers are in ``tui.forms.keys`` and ``tui.screens.form.page``."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_edit_form(context: ActionContext) -> Applies:
-    """Tells whether the form of the place changes something; help, which knows no form, says it of all."""
+    """Returns whether the current form edits an existing object; always true in help, which has no form."""
     name = context.location.argument
     if context.location.view != "form" or not name:
         return True

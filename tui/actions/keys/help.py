@@ -1,4 +1,4 @@
-"""The page of keys as rows of text: columns side by side, or what a search finds."""
+"""Renders the help page: key groups in columns, or search results."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from tui.actions.views import title
 from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line
 
-#: Narrowest column; as many stand side by side as fit, four at the most.
+#: Minimum column width. As many columns as fit are shown, at most four.
 _COLUMN = 34
 _GAP = 2
-#: Cells that the keys of a group take at least, and at most before they push their text.
+#: Minimum and maximum width of a group's key column; longer keys push their text to the right.
 _KEY, _WIDEST_KEY = 9, 14
-#: Signs need no more than this.
+#: Width of the key column for status symbols.
 _SYMBOL_WIDTH = 2
 _HEADING = "accent bold"
 
@@ -31,8 +31,10 @@ def help_page(
     search: str = "",
     ascii: bool = False,
 ) -> tuple[Line, ...]:
-    """The page as rows of at most ``width`` cells, for the place that help was asked in. ``search`` narrows it to
-    the rows that have all its words, each then with its whole sentence."""
+    """Renders help for the location it was opened from, at most ``width`` cells wide.
+
+    ``search`` keeps only the rows that contain all of its words, and shows their full help text.
+    """
     words = search.lower().split()
     groups = help_groups(keymap, context, kind=kind, ascii=ascii, fold=not words)
     if words:
@@ -84,7 +86,7 @@ def _lines(row: HelpRow, text: str, width: int, key_width: int) -> list[Line]:
 
 
 def _spread(blocks: Sequence[list[Line]], count: int) -> list[list[Line]]:
-    """Blocks one below the other in ``count`` columns, in order, as even in height as their order allows."""
+    """Distributes the blocks over ``count`` columns in order, balancing the column heights."""
     lowest = max(len(block) for block in blocks)
     highest = sum(len(block) + 1 for block in blocks)
     while lowest < highest:

@@ -1,4 +1,4 @@
-"""Groups of rows for the help page, made from the live keymap."""
+"""Builds the row groups of the help page from the active keymap."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import title
 from tui.look.symbols import SYMBOLS
 
-#: Signs of the design's table, with their colour and what they mean.
+#: Status symbols with their colour and meaning.
 LEGEND: tuple[tuple[str, str, str], ...] = (
     ("ok", "ok", "running, healthy, ready"),
     ("changing", "chg", "changing: starting, updating"),
@@ -28,17 +28,17 @@ LEGEND: tuple[tuple[str, str, str], ...] = (
     ("marked", "accent", "marked"),
 )
 
-#: In a shell every key goes in; this is how to leave. Not bindings of ours, so they are told here.
+#: A shell receives every key. These are not actions, so they are listed here.
 SHELL_KEYS: tuple[tuple[str, str], ...] = (("^]", "leaves it; exit and ^d end the shell"),)
 
-#: Editing keys, as in shells; no bindings of ours either.
+#: Readline-style editing keys, which are not actions either.
 TYPING_KEYS: tuple[tuple[str, str], ...] = (
     ("← → home end", "move; with ctrl by word"),
     ("^u ^k ^w", "cut to the start, to the end, a word"),
     ("← → space", "next choice, where there are few"),
 )
 
-#: Actions that stand in one row: their ids and what they do together. Keys come in the order of the ids.
+#: Actions that share one row: their IDs and the combined label. Keys are shown in the order of the IDs.
 FOLDS: tuple[tuple[tuple[str, ...], str], ...] = (
     (("move.down", "move.up"), "move"),
     (("move.first", "move.last"), "first, last"),
@@ -56,7 +56,7 @@ FOLDS: tuple[tuple[tuple[str, ...], str], ...] = (
     (("conflict.down", "conflict.up"), "next, previous"),
     (("reach.story-down", "reach.story-up"), "scroll down, up"),
 )
-#: Keys shown of a row of two actions or more.
+#: Maximum number of keys shown in a shared row.
 _MAX_KEYS = 4
 
 
@@ -68,9 +68,9 @@ class HelpRow:
     text: str
     applies: Applies = True
     message: str = ""
-    """The whole sentence, shown while searching."""
+    """Full help text, shown while searching."""
     extra: str = ""
-    """The words at ``:`` that do the same, with what they take."""
+    """The equivalent ``:`` command with its arguments."""
     style: str = "strong bold"
     """Style of the key."""
 
@@ -91,11 +91,13 @@ def help_groups(
     ascii: bool = False,
     fold: bool = True,
 ) -> tuple[HelpGroup, ...]:
-    """All groups for the place in ``context`` (the one that help was asked in), the focused list's own first.
-    ``fold`` lets actions that belong together share a row."""
+    """Returns all groups for the location in ``context``, the focused view's own first.
+
+    ``fold`` lets related actions share a row.
+    """
     view = context.location.view
     visible = _unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))
-    # On a page its own keys come first; on a list all that is done to its rows.
+    # A page's own keys come first; for a list, the actions on its rows.
     own = [action for action in visible if action.heading == "Page"] + [a for a in visible if a.heading == "Object"]
     groups = [*_modes(keymap, context, fold), HelpGroup(title(view), _rows(own, context, fold))]
     for name in ("Everywhere", "Views", "Panes", "List", "Program"):
@@ -109,7 +111,7 @@ def help_groups(
 
 
 def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup]:
-    """Makes a group for each heading of the page's own modes."""
+    """Builds a group for each heading of the page's modes."""
     by_heading: dict[str, list[ActionSpec]] = {}
     actions = keymap.own.of_view(context.location.view)
     for action in actions:
@@ -121,7 +123,7 @@ def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup
 
 
 def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
-    """Actions with those of their keys that the page of a view leaves to them."""
+    """Returns the actions without the keys that the view's page handles itself."""
     if view in INPUT_ONLY_VIEWS:
         kept = [action for action in actions if action.id in GLOBAL_ACTIONS or action.id == "back"]
         return [replace(action, keys=tuple(key for key in action.keys if not is_typed(key))) for action in kept]
@@ -155,7 +157,7 @@ def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> 
 
 
 def _fold_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[ActionSpec], str]:
-    """The actions that share a row with one, itself first, and what they do."""
+    """Returns the actions that share a row with ``action``, and the row's label."""
     if action.id.startswith("view.") and action.keys and action.keys[0] in "123456789":
         views = [one for one in actions if one.id.startswith("view.") and one.keys and one.keys[0] in "123456789"]
         return views, f"{views[0].title} … {views[-1].title}"
@@ -173,7 +175,7 @@ def _fold_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[Ac
 
 
 def _keys(members: Sequence[ActionSpec]) -> str:
-    """``j k ↓ ↑``: the first keys of all, then the second ones; ``1 … 9`` of a row of keys."""
+    """Formats the keys of a shared row: all first keys, then the second ones (``j k ↓ ↑``), or a range (``1 … 9``)."""
     if len(members) > _MAX_KEYS:
         if members[0].id.startswith("sort."):
             return "shift+…"
@@ -184,7 +186,7 @@ def _keys(members: Sequence[ActionSpec]) -> str:
 
 
 def _is_redundant_verb(action: ActionSpec) -> bool:
-    """Views behind ``0`` and ``:sort``, which the keys beside them do as well."""
+    """Returns whether the action is a keyless view or ``:sort``, which other listed keys already cover."""
     return not action.keys and (action.id.startswith("view.") or action.id == "sort.by")
 
 

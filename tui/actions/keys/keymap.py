@@ -1,4 +1,4 @@
-"""From a pressed key to an action: presets, the user's own keys, and what would clash."""
+"""Maps keys to actions: presets, user bindings and conflict detection."""
 
 from __future__ import annotations
 
@@ -18,27 +18,28 @@ from tui.actions.objects import name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS, title
 
-#: Ends of action ids that say what it is done to, not what is done.
+#: Action ID suffixes that name the kind of object rather than the operation.
 _NOUNS = frozenset(map(str, Kind))
 _PROJECT = frozenset({Kind.PROJECT})
-#: Kinds of rows that are named one by one.
+#: Maximum number of kinds listed by name in a hint.
 _MAX_KINDS = 4
-#: Cells that the answer to a key may take.
+#: Maximum width of the hint for an unbound key.
 _MAX_HINT_WIDTH = 76
 
 
 class KeyConflict(Struct, frozen=True):
-    """Two actions that want one key in one view, or a key that cannot be used."""
+    """Two actions bound to the same key in one view, or an unusable key."""
 
     where: str
-    """Place in the configuration: an action's id, or the id of the one that came second."""
+    """Name of the offending setting, or the ID of the second action."""
     text: str
-    """One sentence."""
 
 
 def availability(action: ActionSpec, context: ActionContext) -> Applies:
-    """Tells whether an action applies now: ``True``, or the sentence part that says why not. The one place that
-    refuses changes in a read-only session, and that keeps an action for one object from several."""
+    """Returns ``True`` if an action is available, or else the reason as a message fragment.
+
+    This is the only place that rejects changes in a read-only session, and single-object actions on several rows.
+    """
     targets = context.targets if action.kinds else ()
     if action.kinds and not targets:
         return context.no_target_reason
@@ -60,7 +61,7 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
 
 
 def shown_in(action: ActionSpec, view: str) -> bool:
-    """Tells whether an action belongs to a view: it names the view or none, and the view has rows of its kinds."""
+    """Returns whether an action belongs to a view: it lists that view or none, and the view has rows of its kinds."""
     if action.views and view not in action.views:
         return False
     spec = VIEWS.get(view)
@@ -77,11 +78,12 @@ class Keymap:
         preset: str = "k9s",
         aliases: Mapping[str, str] | None = None,
     ) -> None:
-        """``overrides`` gives keys, as people write them, by action id (``logs``, ``open.service``) or by
-        family (``open``: all ids that begin with ``open.``). What clashes or is no key is left out, with a
-        sentence in ``clashes``; the action keeps its default then."""
+        """``overrides`` maps an action ID (``logs``, ``open.service``) or prefix (``open``) to keys in config syntax.
+
+        Conflicting or invalid keys are reported in ``clashes``, and the action keeps its default.
+        """
         self.aliases = aliases or {}
-        """The user's own words at ``:``, each with the line that it stands for."""
+        """The user's ``:`` aliases and their expansions."""
         self.preset = preset if preset in PRESETS else "k9s"
         self.clashes: list[KeyConflict] = []
         defaults = tuple(actions)
@@ -94,23 +96,22 @@ class Keymap:
         self.clashes += conflicts
         self._views: dict[str, dict[str, tuple[ActionSpec, ...]]] = {}
         self.own = ModeKeys(self.actions)
-        """The keys that pages take before all others."""
+        """Mode keys, which pages handle first."""
         self._global_keys = {
             normalize_key(key) for a in self.actions if a.id in GLOBAL_ACTIONS for key in a.keys if not is_typed(key)
         }
 
     def is_global(self, key: str) -> bool:
-        """Tells whether no page can take a key: it quits, opens the palette or help, even while typing."""
+        """Returns whether a key works on every page, even in text input: quit, palette or help."""
         return normalize_key(key) in self._global_keys
 
     def is_bound_to(self, key: str, action_id: str) -> bool:
-        """Tells whether a key (a Textual name) is bound to an action."""
+        """Returns whether a key (a Textual name) is bound to an action."""
         action = self.by_id(action_id)
         return action is not None and normalize_key(key) in map(normalize_key, action.keys)
 
     def resolve(self, key: str, *, view: str, kind: Kind | None = None, pane: str = "list") -> ActionSpec | None:
-        """The action of a key (a Textual name) with ``view`` shown, ``pane`` focused and a row of ``kind``
-        under its cursor."""
+        """Returns the action for a key (a Textual name), given the view, the focused pane and the row's kind."""
         candidates = [
             action
             for action in self._bindings(view).get(normalize_key(key), ())
@@ -119,22 +120,21 @@ class Keymap:
         for action in candidates:
             if not action.kinds or kind in action.kinds:
                 return action
-        # Without a row the key still means something here: its verdict says that there is no row.
+        # Without a row the key is still bound: ``availability`` then reports that no row is selected.
         return candidates[0] if candidates and kind is None else None
 
     def unbound_hint(self, key: str, *, view: str, kind: Kind | None = None) -> str:
-        """Why a key that has no action there does nothing, in a few words: what it does to other rows, in other lists,
-        and the docker command that does it here."""
+        """Explains briefly why a key does nothing here: where it does work, or which docker command to use instead."""
         groups, sorts = dict[str, list[ActionSpec]](), False
         for action in self.actions:
             if action.mode or normalize_key(key) not in map(normalize_key, action.keys):
                 continue
             if action.kinds == _PROJECT:
-                continue  # a swarm has none
+                continue  # a swarm has no Compose projects
             if action.id.startswith("sort."):
                 sorts = True
             elif not action.views or action.views & LIST_IDS:
-                # Groups actions that people see as one: ``node.remove`` and ``service.remove``, ``why.node`` and
+                # Group actions that users see as one: ``node.remove`` and ``service.remove``, ``why.node`` and
                 # ``why.service``.
                 head, _, tail = action.id.rpartition(".")
                 groups.setdefault(head if tail in _NOUNS else tail, []).append(action)
@@ -152,8 +152,7 @@ class Keymap:
         return f"{display(key)}: only for {listing([f'{one.value}s' for one in Kind if one in kinds], 6)}"
 
     def actions_in(self, *, view: str, kind: Kind | None = None, pane: str = "list") -> tuple[ActionSpec, ...]:
-        """All actions with a place there, in the order of the registry; without a row (``kind`` ``None``)
-        those of any kind that may stand in the view."""
+        """Returns the actions for a view and pane in registry order; with ``kind`` ``None``, those of any kind."""
         return tuple(
             action
             for action in self.actions
@@ -164,14 +163,14 @@ class Keymap:
         )
 
     def key(self, action_id: str) -> str:
-        """The first key of an action as the footer shows it; empty where it has none."""
+        """Returns an action's first key as the footer shows it; empty if it has none."""
         for action in self.actions:
             if action.id == action_id and action.keys:
                 return display(action.keys[0])
         return ""
 
     def by_id(self, action_id: str) -> ActionSpec | None:
-        """The action of that id, with its keys as they are now."""
+        """Returns the action with that ID, with its current keys."""
         return next((action for action in self.actions if action.id == action_id), None)
 
     def _bindings(self, view: str) -> dict[str, tuple[ActionSpec, ...]]:
@@ -182,7 +181,7 @@ class Keymap:
                 if not action.mode and shown_in(action, view):
                     for key in action.keys:
                         table.setdefault(normalize_key(key), []).append(action)
-            # An action that asks for a kind or a pane is the more exact answer.
+            # An action restricted to a kind or pane is more specific and wins.
             bindings = {
                 key: tuple(sorted(actions, key=lambda action: (not action.kinds, not action.panes)))
                 for key, actions in table.items()
@@ -192,7 +191,7 @@ class Keymap:
 
 
 def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: Kind | None) -> str:
-    """Says which kinds the actions of a name are for, where they do not apply to rows of ``kind``."""
+    """Says which kinds or lists a group of actions is for, given that it does not apply to ``kind``."""
     what = min((action.title for action in actions), key=len)
     if not all(what in action.title for action in actions):
         what = display(key)
@@ -208,8 +207,7 @@ def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: 
 
 
 def _docker_equivalent(name: str, kind: Kind | None) -> str:
-    """The docker command that does to a kind of objects what the actions of a name do to others; empty where there is
-    none."""
+    """Returns the docker command that performs operation ``name`` on ``kind``; empty if there is none."""
     verb = {"remove": "rm", "new": "create"}.get(name)
     if verb is None or kind is None:
         return ""
@@ -221,7 +219,7 @@ def _docker_equivalent(name: str, kind: Kind | None) -> str:
 def _apply_bindings(
     defaults: tuple[ActionSpec, ...], bindings: Mapping[str, Sequence[str]]
 ) -> tuple[tuple[ActionSpec, ...], list[KeyConflict]]:
-    """The actions with their new keys; what is no key, names no action or clashes is left out and said."""
+    """Returns the actions with their new keys, and the bindings rejected as invalid, unknown or conflicting."""
     problems: list[KeyConflict] = []
     requested: dict[str, tuple[tuple[str, ...], frozenset[str]]] = {}
     for name, written in bindings.items():
@@ -244,8 +242,8 @@ def _apply_bindings(
         keys = {ident: new for new, members in requested.values() for ident in members}
         actions = tuple(replace(a, keys=keys[a.id]) if a.id in keys else a for a in defaults)
         actions = _drop_yielding_keys(actions, keys)
-        # A key that moved to another action frees its old one, so all are tried at once and the last that
-        # does not fit is given up, until the rest fits.
+        # A key that moves to another action frees the old one, so apply all bindings at once and drop the last
+        # conflicting one until none conflict.
         conflicts = [_blame(one, two, key, view, requested) for one, two, key, view in _pairs(actions)]
         blamed = {clash.where: clash for clash in reversed(conflicts) if clash.where in requested}
         if not blamed:
@@ -256,7 +254,7 @@ def _apply_bindings(
 
 
 def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, object]) -> tuple[ActionSpec, ...]:
-    """The actions without the default keys of later ones that stand in the way of the user's."""
+    """Removes default keys from low-priority actions where they conflict with the user's bindings."""
     lost = {
         (later.id, key)
         for one, two, key, _ in _pairs(actions)
@@ -270,7 +268,7 @@ def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, 
 
 
 def _mode_key_error(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
-    """Why one of the actions cannot have one of the keys where its page takes it; empty where all can."""
+    """Returns why one of the keys cannot be used in the mode of one of the actions; empty if all can."""
     for action in actions:
         mode = MODES.get(action.mode)
         if mode is None:
@@ -290,7 +288,7 @@ def _blame(
     view: str,
     requested: Mapping[str, tuple[tuple[str, ...], frozenset[str]]],
 ) -> KeyConflict:
-    """The clash, laid to the newer of two settings; to none where both keys are defaults."""
+    """Attributes a conflict to the later of two settings, or to neither if both keys are defaults."""
     for name in reversed(tuple(requested)):
         members = requested[name][1]
         for mine, other in ((first, second), (second, first)):
@@ -300,8 +298,9 @@ def _blame(
 
 
 def clashes(actions: Iterable[ActionSpec]) -> list[KeyConflict]:
-    """Every pair of actions that want the same key in one view and are not the same thing done to another
-    kind of row."""
+    """Returns a conflict for each pair of actions that share a key in a view, unless they are the same operation on
+    different kinds.
+    """
     return [_blame(one, two, key, view, {}) for one, two, key, view in _pairs(tuple(actions))]
 
 
@@ -318,7 +317,7 @@ def _pairs(actions: Sequence[ActionSpec]) -> Iterable[tuple[ActionSpec, ActionSp
 
 
 def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
-    """A view in which two actions would mean different things by one key, or empty."""
+    """Returns a view in which a shared key would be ambiguous between two actions; empty if there is none."""
     if first.mode or second.mode:
         return _shared_mode(first, second)
     if first.panes and second.panes and not first.panes & second.panes:
@@ -329,8 +328,10 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """The view of a page that would take one key for two things; a page's keys hide those that hold everywhere but
-    the few that go through, and the way back as long as nothing stands over it."""
+    """Returns the view in which a mode action conflicts with another action; empty if there is none.
+
+    Mode keys shadow all others, except the global actions, and "back" unless the mode is an overlay.
+    """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""
     mode, other = (MODES[first.mode], second) if first.mode else (MODES[second.mode], first)
@@ -339,6 +340,8 @@ def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _same_operation(one: str, two: str) -> bool:
-    """``open.node`` and ``open.service``, ``service.restart`` and ``container.restart``: one thing to people."""
+    """Returns whether two IDs are one operation to the user, like ``open.node`` and ``open.service``, or
+    ``service.restart`` and ``container.restart``.
+    """
     first, second = one.split("."), two.split(".")
     return first[0] == second[0] or (len(first) > 1 and len(second) > 1 and first[-1] == second[-1])

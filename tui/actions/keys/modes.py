@@ -1,8 +1,8 @@
-"""Keys that a page takes before all others: where one types, in a list of machines, at secrets.
+"""Mode keys, which a page handles first: in text input, in the list of machines, on the secrets pages.
 
-They are actions like all others, declared once in the ``*_keys`` modules beside this one, and have a *mode*: what the
-page is doing. A page names the modes it is in (``Page.modes``), the most exact first, and does what each is (by its
-id); the keymap finds the action, and footer, help, palette, ``docs/keys.md`` and ``[keys]`` know it like any other.
+They are ordinary actions with a *mode* (a state of the page), declared in the ``*_keys`` modules next to this one. A
+page lists its active modes in ``Page.modes``, most specific first, and implements each action by ID. The keymap,
+footer, help, palette, ``docs/keys.md`` and ``[keys]`` treat them like any other action.
 """
 
 from __future__ import annotations
@@ -18,20 +18,20 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
 
 class KeyMode(Struct, frozen=True, kw_only=True):
-    """State of a page in which it has keys of its own; the part of its id before a dot is a mode that holds as well."""
+    """State of a page with its own keys. The part of the ID before a dot names a parent mode that is also active."""
 
     id: str
     view: str
     title: str
-    """Its heading in help."""
+    """Heading in help."""
     typed: bool = True
-    """Whether characters go into what is typed, so that no action can have one."""
+    """Whether printable characters are text input, and so cannot be bound."""
     overlay: bool = False
-    """Whether it stands over the others for a moment, as an open list does: its keys hide theirs."""
+    """Whether it temporarily covers the other modes, like an open list, and shadows their keys."""
     hides: bool = False
-    """Whether its keys hide those that hold everywhere, also while nothing is typed on its page."""
+    """Whether its keys shadow the application's keys, even outside text input."""
     reserved: frozenset[str] = frozenset()
-    """Keys that what it stands in has for itself."""
+    """Keys that the enclosing widget uses itself."""
 
 
 _DIALOG_KEYS = frozenset({"escape", "ctrl+c", "tab", "shift+tab", "enter", "left", "right"})
@@ -62,18 +62,18 @@ MODES = MappingProxyType(
         )
     }
 )
-#: Pages on which one does nothing but type.
+#: Pages that consist only of text input.
 INPUT_ONLY_VIEWS = frozenset({"form", "unlock"})
-#: Ids of the actions that hold in every mode, by those of their keys that are no characters.
+#: IDs of the actions whose non-printable keys work in every mode.
 GLOBAL_ACTIONS = frozenset({"quit", "palette", "help"})
 
-#: Keys that change what is typed; no action can have one where one types. ``home`` and the like may be taken.
+#: Editing keys, which cannot be bound in text input.
 EDITING = frozenset({"space", "backspace", "delete", "left", "right", "home", "end"})
 _NAMES = frozenset(CHARACTER_KEYS.values())
 
 
 def is_typed(key: str) -> bool:
-    """Tells whether a key (a Textual name) types a character or moves in the text."""
+    """Returns whether a key (a Textual name) types a character or edits the text."""
     return len(key) == 1 or key in _NAMES or key in EDITING
 
 
@@ -89,7 +89,7 @@ def mode_action(
     changes: bool = False,
     when: Callable[[ActionContext], Applies] = always,
 ) -> ActionSpec:
-    """An action of a mode. ``name`` stands behind the family of the mode in its id: ``send`` is ``form.send``."""
+    """Builds an action of a mode. Its ID is the mode's prefix plus ``name``, such as ``form.send``."""
     id = f"{mode.partition('.')[0]}.{name}"
     return ActionSpec(
         id=id,
@@ -109,7 +109,7 @@ def mode_action(
 
 
 class ModeKeys:
-    """The actions of modes, with their keys as they are now."""
+    """The mode actions with their current keys."""
 
     def __init__(self, actions: Iterable[ActionSpec]) -> None:
         self.actions = tuple(action for action in actions if action.mode)
@@ -120,12 +120,12 @@ class ModeKeys:
                 self._keys.setdefault(action.mode, {}).setdefault(normalize_key(key), action)
 
     def find(self, key: str, modes: Sequence[str]) -> ActionSpec | None:
-        """The action of a key (a Textual name) in the first of ``modes`` that has one."""
+        """Returns the action for a key (a Textual name) in the first of ``modes`` that binds it."""
         name = normalize_key(key)
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """The actions of modes that can be done now by a key, in their order; a hidden one is not there."""
+        """Returns the actions of ``modes`` that have an unshadowed key, in order."""
         return tuple(
             action
             for mode in modes
@@ -134,18 +134,18 @@ class ModeKeys:
         )
 
     def of_view(self, view: str) -> tuple[ActionSpec, ...]:
-        """All actions that a page may take."""
+        """Returns all mode actions of a view."""
         return tuple(action for action in self.actions if view in action.views)
 
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
-        """Keys and what they do, for the lower edge of a box: those with a rank in the footer."""
+        """Returns (keys, label) hints for a dialog's bottom edge: the actions with a footer rank."""
         by_label: dict[str, list[str]] = {}
         for action in (one for one in self.of(modes) if one.footer):
             by_label.setdefault(action.shared or action.title, []).append(display(action.keys[0]))
         return [(" ".join(keys), label) for label, keys in by_label.items()]
 
     def shown(self, action_id: str) -> str:
-        """The first key of an action as texts show it; empty where it has none."""
+        """Returns an action's first key in display form; empty if it has none."""
         action = self._by_id.get(action_id)
         return display(action.keys[0]) if action is not None and action.keys else ""
 
@@ -154,7 +154,7 @@ class ModeKeys:
 
 
 def modes_overlap(first: str, second: str) -> bool:
-    """Tells whether two modes hold at once and neither hides the keys of the other: only one can have a key then."""
+    """Returns whether two modes are active together and neither shadows the other, so they cannot share a key."""
     if first == second:
         return True
     inner = max(first, second, key=len)

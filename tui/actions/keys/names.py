@@ -1,4 +1,4 @@
-"""Names of keys: as Textual reports them, as people write them, as the footer shows them."""
+"""Converts key names between Textual's form, the config syntax and the footer's form."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ _NAMED = frozenset(
 )
 _MODIFIERS = ("alt", "ctrl", "shift")
 
-#: Keys that mean the same byte in a terminal without the Kitty protocol: right side is what arrives.
+#: Keys that send the same byte in a terminal without the Kitty protocol; the value is the name that arrives.
 _SAME = MappingProxyType(
     {
         "ctrl+@": "ctrl+space",
@@ -91,8 +91,10 @@ def normalize_key(key: str) -> str:
 
 
 def parse_key(text: str) -> str:
-    """The Textual name of a key as people write it in the configuration: ``^l``, ``ctrl+l``, ``F2``, ``esc``,
-    ``?``, ``shift+x``. Raises ``ValueError`` with a sentence where it names no key."""
+    """Converts a key in config syntax (``^l``, ``ctrl+l``, ``F2``, ``esc``, ``?``, ``shift+x``) to its Textual name.
+
+    Raises ``ValueError`` if it is invalid.
+    """
     written = text.strip()
     if not written:
         raise ValueError("a key is empty; write one like x, ^l, F2 or esc")

@@ -1,4 +1,4 @@
-"""The keys of the pages about machines and secrets, and of the box of a conflict; each page does what they are."""
+"""Key bindings of the join, tokens, unlock and SSH settings pages and the conflict dialog."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
-"""Keymaps that come with dnet-tui, as what they change of the default."""
+"""Built-in keymaps, as overrides of the default."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
-#: Keys, as people write them, by action id or family, by preset name. ``k9s`` is the default.
+#: By preset name: keys in config syntax, by action ID or prefix. ``k9s`` is the default.
 PRESETS: Mapping[str, Mapping[str, Sequence[str]]] = MappingProxyType(
     {
         "k9s": MappingProxyType({}),

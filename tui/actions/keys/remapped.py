@@ -1,4 +1,4 @@
-"""Keys that texts name, as the user has bound them."""
+"""Maps the default keys mentioned in texts to the user's bindings."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """By the key that a text names; keys that pages take before all others by their action's id."""
+    """Returns the current keys, indexed by default key; mode keys are indexed by action ID."""
     defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}
     moved = {key: now[name] for name, key in defaults.items() if name in now and now[name] != key}

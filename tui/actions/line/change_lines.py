@@ -1,4 +1,4 @@
-"""Lines at ``:`` that change something: Docker's own, our short verbs for them, and their dry run."""
+"""Parses ``:`` lines that change something: docker commands, their short verbs, and dry runs."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _DOCKER = re.compile(rf"(?:[$#]\s+)?(?:sudo\b|docker\b|(?:{'|'.join(NOUNS)})\s+[
 
 
 def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
-    """A line that changes something, or that plans it; ``None`` where it is none."""
+    """Parses a line that changes something or plans a change; ``None`` for any other line."""
     verb, _, rest = line.partition(" ")
     verb, rest = verb.lower(), rest.strip()
     action, typed = changing.LINE, line
@@ -31,11 +31,11 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
         action, line = _by_id(line_ctx, "change.plan"), rest.removeprefix(":")
         verb, _, rest = line.partition(" ")
     change = ChangeLines((line,))
-    # ``image rm x`` is docker's, ``image web nginx`` is ours.
+    # ``image rm x`` is docker's command, ``image web nginx`` is the short verb.
     builtin = None if _is_change(line) else _short_verb_action(verb, rest, line_ctx)
     if builtin is not None and builtin.lines is not None:
         if not rest and isinstance(builtin.run, Prompts) and any(key.kind in builtin.kinds for key in line_ctx.targets):
-            return None  # its prompt asks
+            return None  # the action's prompt collects the arguments
         try:
             change = builtin.lines(line_ctx.context(line_ctx.targets, shlex.split(rest)))
             if change.targets and vanished_error(line_ctx):
@@ -58,7 +58,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
 
 
 def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand | str:
-    """Several commands that were pasted together: each is planned when the engine has taken the one before it."""
+    """Parses commands pasted together. Each is planned after the engine has accepted the previous one."""
     count = len(commands)
     if commands[0].startswith("plan "):
         return f":plan takes one command, not {count}."
@@ -77,7 +77,7 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
 
 
 def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpec | None:
-    """The action of a verb that makes docker commands; of several the one for what is named, else for the rows."""
+    """Returns the change action for a verb; if there are several, the one for the named object or the selected rows."""
     actions = [one for one in verbs(line_ctx.keymap).get(verb, ()) if one.lines is not None]
     if len(actions) < 2:
         return next(iter(actions), None)
@@ -87,13 +87,14 @@ def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpe
 
 
 def _is_change(line: str) -> bool:
-    """Tells whether a line is a docker command that changes something."""
+    """Returns whether a line is a mutating docker command."""
     return _DOCKER.match(line) is not None and changing.is_change(line)
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
-    """Index of the first of several commands that cannot be one of them, whatever is known of the swarm, and the
-    sentence that says why; an empty one where each can."""
+    """Returns the index and error of the first command that is invalid in a batch, regardless of swarm state; the error
+    is empty if all are valid.
+    """
     count = len(commands)
     for number, line in enumerate(commands, 1):
         if not _is_change(line):
@@ -106,8 +107,10 @@ def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
 
 
 def error_span(text: str, line_ctx: LineContext) -> tuple[int, int]:
-    """Finds the mistake in a docker command that changes something, as offsets in ``text``; (-1, -1) where it cannot be
-    said. Of several commands it is in the one that ``several`` speaks of."""
+    """Returns the offsets in ``text`` of the error in a mutating docker command, or (-1, -1) if unknown.
+
+    In a batch, that is the error that ``parse_batch`` reports.
+    """
     line = text.strip().removeprefix(":").strip()
     verb, _, rest = line.partition(" ")
     if verb == "plan":

@@ -1,4 +1,4 @@
-"""The ``:`` line: short verbs, names and Docker's own lines become an action with what it is done to."""
+"""Parses the ``:`` line: short verbs, names and docker commands become an action and its targets."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tui.actions.views import VIEWS, title
 from tui.locations import Location
 from tui.tables.spec import TableSpec
 
-#: Kinds in the order in which a bare name is looked for.
+#: Lookup order for a bare name.
 NAMED: tuple[Kind, ...] = (
     Kind.SERVICE,
     Kind.TASK,
@@ -40,44 +40,42 @@ SINCE = re.compile(r"\d+(s|m|h|d)|all")
 
 @dataclass(frozen=True, slots=True)
 class LineContext:
-    """Context that the ``:`` line is read in."""
+    """Context in which the ``:`` line is parsed."""
 
     keymap: Keymap
     ui: Ui
     snapshot: Snapshot
     location: Location
     targets: tuple[Key, ...] = ()
-    """The marked rows, else the one under the cursor: those of when the line was opened."""
+    """The marked rows, or else the row under the cursor, when the line was opened."""
     tables: Mapping[str, TableSpec[Any]] = field(default_factory=dict)
     contexts: Sequence[str] = ()
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Variables of this program: their names complete ``--env``."""
+    """Environment of this process; the names complete ``--env``."""
     paths: Callable[[str], Sequence[tuple[str, str]]] = lambda typed: ()
-    """Paths of this machine that begin so, each with what it is."""
+    """Returns the local paths with a given prefix, each with its type."""
     engine_is_local: bool = False
-    """Whether the engine is on this machine."""
     opened: Snapshot | None = None
-    """Snapshot of when the line was opened; ``None`` is the same."""
+    """Snapshot from when the line was opened; ``None`` means ``snapshot``."""
 
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
-        """Makes the context of an action. An object that was named instead of being under the cursor was not
-        drilled into from here: its path begins anew."""
+        """Builds the context for an action. An object given by name was not drilled into, so its path starts fresh."""
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments)
 
 
 @dataclass(frozen=True, slots=True)
 class ParsedCommand:
-    """A line understood. Run it with ``command.action.run(command.context)``."""
+    """A parsed ``:`` line. Run it with ``command.action.run(command.context)``."""
 
     action: ActionSpec
     context: ActionContext
     description: str
-    """Sentence above the line that says what ``enter`` would do."""
+    """Shown above the line: what ``enter`` would do."""
 
 
 def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
-    """The command that a line means, or the sentence that says why it means none. Looks, and runs nothing."""
+    """Parses a line into a command, or returns an error message. Runs nothing."""
     line = expand_line(text, line_ctx.keymap)
     if not line:
         return "Type a view, a command or a docker command."
@@ -111,28 +109,28 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
     actions = verbs(line_ctx.keymap).get(verb)
     if actions is None:
         return _name_alone(line, words, line_ctx)
-    # The words behind a view are a filter, which has its own quotes.
+    # The text after a view name is a filter, which has its own quoting.
     tail = line.split(None, 1)[1].strip() if len(line.split(None, 1)) > 1 else ""
     return _parse_verb(verb, actions, words[1:], tail, line_ctx)
 
 
 def expand_line(text: str, keymap: Keymap) -> str:
-    """The line without its colon, and with the user's alias written out."""
+    """Returns the line without its colon and with the user's alias expanded."""
     line = text.strip().removeprefix(":").strip()
     word, blank, rest = line.partition(" ")
     if word in keymap.aliases:
         return f"{keymap.aliases[word]}{blank}{rest}"
-    # ``rmi x`` is docker's, where no word of ours is the same.
+    # ``rmi x`` is a docker command, unless a built-in verb has the same name.
     return f"docker {line}" if rest and word in docker_lines.BARE and word not in verbs(keymap) else line
 
 
 def _split(line: str) -> list[str]:
-    """The words of a line; raises ``ValueError`` where a quote is not closed."""
+    """Splits a line into words. Raises ``ValueError`` on an unclosed quote."""
     from_shell = not line.isascii() or any(sign in line for sign in (" #", "`", "$"))
     if from_shell and ("docker" in line or line.startswith("cp ")):
         from backends.change.cli.words import line_words
 
-        # Copied from a web page: its dashes, quotes and spaces are not those of a keyboard, or it has $PWD.
+        # Text copied from a web page may contain typographic dashes, quotes and spaces, or $PWD.
         tokens = line_words(line)
         if isinstance(tokens, tuple):
             return [word.text for word in tokens]
@@ -140,20 +138,19 @@ def _split(line: str) -> list[str]:
 
 
 def vanished_error(line_ctx: LineContext) -> str:
-    """Why a line without a name means nothing although rows were marked or under the cursor: they are gone. Empty where
-    they are there."""
+    """Returns an error if the selected rows were removed after the line was opened; otherwise empty."""
     gone = vanished(line_ctx.targets, line_ctx.snapshot, line_ctx.opened or line_ctx.snapshot)
     return f"{gone} {'were' if ' and ' in gone else 'was'} removed meanwhile; nothing was sent." if gone else ""
 
 
 def explain(text: str, line_ctx: LineContext) -> tuple[str, bool]:
-    """(sentence, whether ``enter`` would run it) for the row above the line."""
+    """Returns the text shown above the line, and whether ``enter`` would run it."""
     result = parse(text, line_ctx)
     return (result, False) if isinstance(result, str) else (result.description, True)
 
 
 def verbs(keymap: Keymap) -> dict[str, list[ActionSpec]]:
-    """Every word at ``:`` with the actions it may mean (one for each kind of row)."""
+    """Maps each ``:`` verb and alias to its actions (one per kind of row)."""
     table: dict[str, list[ActionSpec]] = {}
     for action in keymap.actions:
         for word in (action.verb, *action.aliases):
@@ -163,12 +160,12 @@ def verbs(keymap: Keymap) -> dict[str, list[ActionSpec]]:
 
 
 def takes_name(action: ActionSpec) -> bool:
-    """Tells whether the verb of an action takes a name."""
+    """Returns whether the action's verb takes a name."""
     return bool(action.kinds) and "NAME" in action.arguments
 
 
 def kinds_of(actions: Sequence[ActionSpec]) -> tuple[Kind, ...]:
-    """Kinds that a verb's actions act on, in the order they are looked for."""
+    """Returns the kinds that a verb's actions apply to, in lookup order."""
     taken = frozenset(kind for action in actions for kind in action.kinds)
     return tuple(kind for kind in NAMED if kind in taken)
 
@@ -247,7 +244,7 @@ def _named(verb: str, actions: list[ActionSpec], args: list[str], line_ctx: Line
 
 
 def _for_targets(actions: Sequence[ActionSpec], targets: tuple[Key, ...], line_ctx: LineContext) -> ParsedCommand | str:
-    """The action among those of one verb that fits the object; only a name typed decides, not the view."""
+    """Picks the verb's action that fits the object's kind; the current view is ignored."""
     key = targets[0]
     action = next((action for action in actions if key.kind in action.kinds), None)
     name = listing([name_of(line_ctx.snapshot, one) for one in targets])
@@ -315,7 +312,7 @@ def _all(action: ActionSpec, tail: str, line_ctx: LineContext) -> ParsedCommand 
 
 
 def _argument_problem(action: ActionSpec, verb: str, args: list[str], line_ctx: LineContext) -> str:
-    """A sentence where what stands behind a verb is not what it takes; empty where it is."""
+    """Returns an error if the verb's arguments are invalid; otherwise empty."""
     if args and not action.arguments:
         return f":{verb} takes no argument."
     if len(args) > 1:
@@ -345,12 +342,12 @@ def _plain_description(action: ActionSpec, args: Sequence[str]) -> str:
     return f"{action.help[:-1]}: {' '.join(args)}." if args else action.help
 
 
-#: Words of ours that a sentence part may begin with; anything else may be a name, and names keep their case.
+#: First words that are safe to capitalise; any other may be a name, which keeps its case.
 _CAPITALIZABLE = frozenset({"a", "it", "no", "not", "the", "this"})
 
 
 def as_sentence(text: str | bool) -> str:
-    """A sentence part as a sentence."""
+    """Turns a message fragment into a full sentence."""
     result = str(text)
     if result.partition(" ")[0] in _CAPITALIZABLE:
         result = result[0].upper() + result[1:]

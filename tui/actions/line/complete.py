@@ -1,4 +1,4 @@
-"""Completion of the ``:`` line: verbs, then what may stand behind them."""
+"""Completion for the ``:`` line: verbs, then their arguments."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from tui.actions.spec import ActionSpec
 if TYPE_CHECKING:
     from tui.actions.line.complete_change import ChangeWords
 
-#: A bare name is offered from this many letters on: before, the verbs are what is meant.
+#: Minimum prefix length for suggesting bare names; shorter prefixes match only verbs.
 _NAME_FROM = 2
-#: Names looked at for one completion; who types one more letter sees the rest.
+#: Maximum number of names per completion.
 _MAX_NAMES = 200
 
 
@@ -35,34 +35,33 @@ class Suggestion:
     text: str
     """Text in the list: ``:logs webapp1``."""
     description: str
-    """Description in a few words."""
     insert: str
-    """The whole line (without its colon) once it is taken, with a blank at its end where more belongs there."""
+    """The whole line (without its colon) once accepted, with a trailing space if more is expected."""
     key: str = ""
-    """The key that does the same, or empty."""
+    """The equivalent key, or empty."""
     cursor: int = -1
-    """Position of the cursor once it is taken, -1 at its end."""
+    """Cursor position once accepted; -1 for the end."""
     typed: str = ""
-    """Part of the word that is typed already, inside a line."""
+    """The part of the word already typed, for completions inside a line."""
     title: str = "Commands"
-    """Heading of its like."""
+    """Heading of its group."""
     creates: str = ""
-    """The name of what is not there yet: its form opens first."""
+    """Name of an object that does not exist yet; its form opens first."""
 
     @property
     def is_word(self) -> bool:
-        """Tells whether it completes one word inside a docker command, not the whole line."""
+        """Whether it completes one word inside a docker command rather than the whole line."""
         return self.cursor >= 0
 
 
 def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
-    """All lines that what stands before the cursor may become, best first. What stands behind it is dropped."""
+    """Returns the completions of the text before the cursor, best first. Text after the cursor is dropped."""
     change = complete_change_line(text, cursor, line_ctx)
     if change is not None and (change.has_verb or change.planned):
         return tuple(_word_suggestions(change))
     changes = tuple(_word_suggestions(change)) if change is not None else ()
     views = _lines(text, cursor, line_ctx)
-    # A word that is there is completed to what begins with it; behind a noun alone our own view comes first.
+    # With a partial word, prefix matches come first; after a bare noun, the built-in view does.
     both = (*views, *changes) if change is None or not change.typed else (*changes, *views)
     once = {one.insert.strip().removeprefix(":"): one for one in reversed(both)}
     return tuple(one for one in both if once[one.insert.strip().removeprefix(":")] is one)
@@ -73,7 +72,7 @@ _DOCKER = re.compile(rf"\s*:?\s*(?:plan\s|[$#]\s|sudo\b|docker\b|(?:{'|'.join(do
 
 
 def complete_change_line(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords | None:
-    """Completes the word at the cursor of a docker command that changes something; ``None`` for other lines."""
+    """Completes the word at the cursor of a mutating docker command; ``None`` for other lines."""
     if not _DOCKER.match(text):
         return None
     from tui.actions.line.complete_change import change_words
@@ -141,7 +140,7 @@ def _verb(word: str, action: ActionSpec, line_ctx: LineContext) -> Suggestion:
     key = display(action.keys[0]) if action.keys else ""
     what = action.help.removesuffix(".")
     if takes_name(action):
-        # With a row under the cursor the whole line can be offered at once.
+        # With a row under the cursor, suggest the whole line.
         kinds = kinds_of(verbs(line_ctx.keymap)[action.verb])
         row = next((key for key in line_ctx.targets if key.kind in kinds), None)
         if row is not None:
@@ -194,7 +193,7 @@ _FORWARD_OPTIONS = (
 
 
 def _forward(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
-    """Ports of the container that is named, else of the row; then what else has containers."""
+    """Suggests the ports of the named container or the selected row, then other objects with containers."""
     name, _, last = typed.rpartition(" ")
     before = f"{verb} {name} " if name else f"{verb} "
     if last.startswith("-"):
@@ -236,7 +235,7 @@ def _exec(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
 
 
 def _filters(view: str, verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
-    """Names of the rows and fields of a list, as the last word of its filter."""
+    """Suggests row names and field names for the last word of a list's filter."""
     table = line_ctx.tables.get(view)
     if table is None:
         return
@@ -286,7 +285,7 @@ def _describe_verb(verb: str, line_ctx: LineContext) -> str:
 
 
 def _names(prefix: str, kinds: Iterable[Kind], line_ctx: LineContext) -> list[tuple[str, str]]:
-    """(name, what it is) of objects by the start of their name, then by any part of it."""
+    """Returns (name, kind) of matching objects: prefix matches first, then substring matches."""
     needle = prefix.strip("\"'").lower()
     starts: list[tuple[str, str]] = []
     inner: list[tuple[str, str]] = []

@@ -1,5 +1,4 @@
-"""Completion of docker commands that change something: their words, flags and values, from flag tables and from what
-the cluster has."""
+"""Completes the verbs, flags and values of mutating docker commands, from the flag tables and the snapshot."""
 
 from __future__ import annotations
 
@@ -14,10 +13,10 @@ from backends.change.verbs import NOUNS, verb_named
 from backends.model import Kind
 from tui.actions.line.command import LineContext
 
-#: ``plan`` and what stands before the docker command behind it; else only blanks and a colon.
+#: Text before the docker command: whitespace, a colon and an optional ``plan``.
 _LINE_PREFIX = re.compile(r"\s*:?\s*(plan\s+:?)?", re.IGNORECASE)
 _DOCKER_PREFIX = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?(?:docker\s+(?:(?:-H|--host)[\s=]\s*ssh://\S+\s+)?)?")
-#: Kinds that are not kept up while another list is shown, by what their names complete.
+#: By completion source, the kinds that are not refreshed while another list is shown.
 KINDS = {
     Source.IMAGE: Kind.IMAGE,
     Source.SECRET: Kind.SECRET,
@@ -30,44 +29,44 @@ KINDS = {
 
 @dataclass(frozen=True, slots=True)
 class ChangeWord:
-    """Word that may stand at the cursor."""
+    """Candidate for the word at the cursor."""
 
     text: str
     description: str
     line: str
-    """The whole line once it is taken."""
+    """The whole line once accepted."""
     cursor: int
-    """Position of the cursor then."""
+    """Cursor position once accepted."""
     creates: str = ""
-    """The name of what has to be made first."""
+    """Name of an object that must be created first."""
 
 
 @dataclass(frozen=True, slots=True)
 class ChangeWords:
-    """Words that may stand at the cursor of a docker command."""
+    """Candidates for the word at the cursor of a docker command."""
 
     title: str = ""
     """Heading: ``Flags``, ``--network``, ``IMAGE``."""
     typed: str = ""
-    """Part of the word that is typed already."""
+    """The part of the word already typed."""
     words: tuple[ChangeWord, ...] = ()
     missing_kind: Kind | None = None
-    """A kind that has to be listed for it."""
+    """A kind that must be listed first."""
     has_verb: bool = False
-    """Whether noun and verb stand there: nothing else may be meant by the line."""
+    """Whether noun and verb are present, so the line can only be a docker command."""
     planned: bool = False
-    """Whether ``plan`` stands before it."""
+    """Whether the line starts with ``plan``."""
 
 
 def docker_start(text: str) -> tuple[int, bool]:
-    """Finds the start of the docker command in the text, and whether ``plan`` stands before it."""
+    """Returns the offset of the docker command in the text, and whether ``plan`` precedes it."""
     match = _LINE_PREFIX.match(text)
     assert match is not None
     return match.end(), match[1] is not None
 
 
 def change_words(text: str, cursor: int, line_ctx: LineContext) -> ChangeWords | None:
-    """Completes the word at the cursor; ``None`` where the line is no docker change."""
+    """Completes the word at the cursor; ``None`` if the line is not a mutating docker command."""
     start, planned = docker_start(text)
     line, at = text[start:], cursor - start
     if at < 0:
@@ -101,7 +100,7 @@ def _complete(text: str, start: int, line: str, at: int, has_verb: bool, line_ct
     typed = line[result.start : result.end]
     offered = result.candidates
     if not has_verb:
-        # Nouns and verbs: only what begins so; names have more to them.
+        # Nouns and verbs match by prefix only; names match more loosely.
         offered = tuple(one for one in offered if one.text.startswith(typed))
     words = tuple(_words(text, start, result, offered))
     missing = KINDS.get(result.source)

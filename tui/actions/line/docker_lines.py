@@ -1,4 +1,4 @@
-"""Docker's own command lines, as far as they look: which view or verb of ours shows the same."""
+"""Maps read-only docker commands to the equivalent view or verb."""
 
 from __future__ import annotations
 
@@ -12,23 +12,23 @@ from tui.actions.line.near import nearest
 
 @dataclass(frozen=True, slots=True)
 class DockerLine:
-    """``docker`` command that only looks, and the verb here that shows the same."""
+    """A read-only ``docker`` command and its equivalent verb."""
 
     words: tuple[str, ...]
     verb: str
     kinds: tuple[Kind, ...] = ()
-    """Kinds that its name may be, in the order looked through; empty takes no name."""
+    """Kinds of its name argument, in lookup order; empty if it takes no name."""
     valued: frozenset[str] = frozenset()
-    """Options that take a value, which is read over."""
+    """Options that take a value, which is skipped."""
     raw: bool = False
-    """Whether all words behind it go to the verb as they stand (``exec``)."""
+    """Whether the remaining arguments are passed to the verb unchanged (``exec``)."""
     field: str = ""
-    """For lists that Docker narrows by a name: the field of ours that does."""
+    """For lists that Docker filters by a name: the equivalent filter field."""
 
 
 @dataclass(frozen=True, slots=True)
 class TranslatedCommand:
-    """Typed docker command in verbs of this program."""
+    """A docker command translated to a built-in verb."""
 
     verb: str
     rest: str = ""
@@ -36,9 +36,9 @@ class TranslatedCommand:
     names: tuple[str, ...] = ()
     kinds: tuple[Kind, ...] = ()
     args: tuple[str, ...] = ()
-    """For ``exec``: the words behind it."""
+    """Raw arguments, for ``exec``."""
     typed: str = ""
-    """The command without what it is applied to: ``docker service ls``."""
+    """The command without its arguments: ``docker service ls``."""
 
 
 _LIST_OPTIONS = frozenset({"-f", "--filter", "--format", "-n", "--last"})
@@ -119,7 +119,7 @@ _BY_WORDS = MappingProxyType({line.words: line for line in LINES})
 #: First words of docker commands that have a second one.
 NOUNS = tuple(sorted({line.words[0] for line in LINES if len(line.words) == 2} | {"builder", "swarm"}))
 
-#: Docker commands that change something, and that are not here yet, by their noun.
+#: Mutating docker commands that are not supported yet, by noun.
 _UNSUPPORTED = MappingProxyType(
     {
         "container": "commit",
@@ -130,17 +130,19 @@ _UNSUPPORTED = MappingProxyType(
         "": "push build load commit",
     }
 )
-#: Commands that change something and have no noun: ``run``, ``rmi``.
+#: Mutating commands without a noun: ``run``, ``rmi``.
 _BARE = "run create start stop restart kill rm rmi pull push build tag rename update pause unpause load commit"
 BARE = frozenset(_BARE.split())
 
 
 def separate(text: str) -> tuple[str, ...] | str:
-    """The commands of a typed or pasted text, without what was copied along with them (prompts, comments, output); a
-    sentence where several lines cannot be read."""
+    """Splits typed or pasted text into commands, dropping prompts, comments and output.
+
+    Returns an error message if multi-line text cannot be parsed.
+    """
     plain = text.startswith("docker ") and "&&" not in text and ";" not in text
     if "\n" not in text and (plain or not is_docker_text(text.removeprefix("plan "))):
-        return (text,)  # of another verb, which reads it in its own way
+        return (text,)  # another verb, which does its own parsing
     from backends.change.cli.words import separate_commands
     from backends.change.diagnostic import format_diagnostic
 
@@ -151,7 +153,7 @@ def separate(text: str) -> tuple[str, ...] | str:
 
 
 def is_docker_text(text: str) -> bool:
-    """Tells whether a pasted text begins with a docker command, behind a copied prompt or not."""
+    """Returns whether pasted text starts with a docker command, optionally after a shell prompt."""
     if "docker" not in text:
         return False
     from backends.change.cli.words import first_command
@@ -160,14 +162,14 @@ def is_docker_text(text: str) -> bool:
 
 
 def is_docker_line(words: Sequence[str]) -> bool:
-    """Tells whether a line without ``docker`` in front is a docker command: a noun and its verb."""
+    """Returns whether a line without the leading ``docker`` is a docker noun and verb."""
     if len(words) < 2 or words[0] not in NOUNS:
         return False
     return tuple(words[:2]) in _BY_WORDS or words[1] in _UNSUPPORTED.get(words[0], "").split()
 
 
 def stripped(words: Sequence[str]) -> tuple[str, ...] | None:
-    """Strips ``docker``, ``sudo docker`` or a pasted prompt; ``None`` where the line begins with none of them."""
+    """Strips ``docker``, ``sudo docker`` and a pasted prompt; ``None`` if it is not a docker command."""
     rest = list(words)
     if rest and rest[0] in ("$", "#"):
         rest.pop(0)
@@ -179,7 +181,7 @@ def stripped(words: Sequence[str]) -> tuple[str, ...] | None:
 
 
 def translate(words: Sequence[str]) -> TranslatedCommand | str:
-    """Translates a docker command (without ``docker``); a sentence where there is no view for it, or it is a change."""
+    """Translates a docker command (without ``docker``). Returns an error message if it has no view or is mutating."""
     if not words:
         return "docker needs a command, such as service ls."
     if words[0].startswith("-"):
@@ -219,13 +221,13 @@ def _read_options(line: DockerLine, rest: list[str], typed: str) -> TranslatedCo
         filters.insert(0, f"{line.field}={names[0]}")
         names = []
     elif not line.kinds and names:
-        # `docker images nginx`: what it shows is narrowed.
+        # `docker images nginx`: the name filters the list.
         filters += names
         names = []
     return TranslatedCommand(verb, " ".join(filters), tuple(names[:1]), line.kinds, typed=typed)
 
 
-#: Docker's names of filters where ours differ; a bare word is looked for in the name.
+#: Docker filter names that differ from the built-in fields; a bare word matches the name.
 _FILTERS = MappingProxyType({"name": "", "desired-state": "desired", "status": "state", "ancestor": "image"})
 
 

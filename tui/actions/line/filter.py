@@ -1,8 +1,7 @@
-"""The filter language of ``/``: words, ``!``, regular expressions, fields and labels, as one predicate.
+"""Compiles the ``/`` filter language (words, ``!``, regular expressions, fields, labels) to a predicate.
 
-Words stand side by side and all must hold; ``!`` in front turns one round; quotes keep blanks together. A word in
-small letters ignores case, one with a capital does not. Whatever is typed gives a predicate: what cannot be read
-as it was meant is searched for as plain text, and ``error`` says so.
+All terms must match; a leading ``!`` negates one; quotes keep spaces. Matching is smart-case. Any input gives a
+predicate: a term that cannot be parsed is searched for as plain text, and ``error`` says so.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from tui.text.span import plain
 
 Test = Callable[[Any, RenderContext], bool]
 
-#: For help: what may be written, and what it means.
+#: Examples for help, with their meaning.
 EXAMPLES: tuple[tuple[str, str], ...] = (
     ("web", "has “web”"),
     ("web api", "has both"),
@@ -38,16 +37,16 @@ EXAMPLES: tuple[tuple[str, str], ...] = (
 )
 
 _REGEX = re.compile(r"[\\^$*+?()\[\]{}|]|\.[*+?]")
-#: A row's cells stand one below the other: ``^`` and ``$`` are ends of a cell, ``.*`` goes from cell to cell.
+#: A row's cells are joined by newlines: ``^`` and ``$`` anchor to a cell, and ``.*`` spans cells.
 _FLAGS = re.MULTILINE | re.DOTALL
-#: The name ends with a letter: ``a->b`` is a word.
+#: The name must end in a word character, so ``a->b`` is a plain word.
 _MEASURE = re.compile(r"([A-Za-z](?:[\w-]*\w)?)([<>]=?)(.*)", re.DOTALL)
 _NUMBER = re.compile(r"(\d+(?:\.\d+)?|\.\d+)\s*([kmgt]?)(?:i?b)?(?:/s)?%?", re.IGNORECASE)
 _COMPARES: Mapping[str, Callable[[float, float], bool]] = {">": gt, ">=": ge, "<": lt, "<=": le}
 _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
-#: Columns whose text changes by itself: words do not look through them, so that texts can be kept.
+#: Columns whose text changes over time. Words do not search them, so row texts can be cached.
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
-#: The rows' haystacks that are kept at most; a bigger table than this does not exist here.
+#: Maximum number of cached row texts; more than any table has.
 _MAX_CACHED = 50_000
 
 
@@ -55,19 +54,20 @@ class Filter(Struct, frozen=True):
     """Filter text, parsed for one list."""
 
     predicate: Test
-    """Whether a row stays."""
+    """Whether a row matches."""
     error: str = ""
-    """Sentence about a part that could not be read as it was meant; empty else."""
+    """Error for a term that could not be parsed; otherwise empty."""
     words: tuple[str, ...] = ()
-    """Plain words that are looked for, for marking hits."""
+    """Plain search words, for highlighting matches."""
     plain: bool = False
-    """Whether it is made of plain words alone."""
+    """Whether it has only plain words."""
     metrics: frozenset[str] = frozenset()
-    """Names of the figures that it compares; those of load change by themselves."""
+    """Names of the compared metrics; load metrics change over time."""
 
     def within(self, other: Filter | None) -> Test | None:
-        """The predicate of ``other``, where no row passes this one that does not pass that: one more letter typed
-        only takes rows away. ``None`` where that is not sure."""
+        """Returns the predicate of ``other`` if this filter can only match a subset of its rows, as after typing one
+        more letter; ``None`` if that is not certain.
+        """
         if other is None or not (self.plain and other.plain):
             return None
         narrower = all(
@@ -84,9 +84,9 @@ def _all(_row: Any, _ctx: RenderContext) -> bool:
 
 
 def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> Filter:
-    """The predicate of a filter text for a list. Never raises: see the module's text.
+    """Compiles a filter text for a list. Never raises: see the module docstring.
 
-    While ``typing``, the last word is not finished: a field's value is then the beginning of what it will be.
+    While ``typing``, the last term is incomplete, so a field's value matches as a prefix.
     """
     error = ""
     tests: list[Test] = []
@@ -131,8 +131,7 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
 
 
 def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
-    """Names that may stand before ``=`` in a list: its declared fields, ``label`` where rows have labels, and its
-    columns."""
+    """Returns the field names of a list: its declared fields, ``label`` if rows have labels, and its columns."""
     names = list(spec.filters)
     if spec.kind in _LABELLED and "label" not in names:
         names.append("label")
@@ -141,8 +140,9 @@ def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
 
 
 def available_values(text: str, spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> str:
-    """``States here: running 12, failed 3.``: what the first field of a filter could have been, for a list in which
-    nothing matches; empty where the filter names no field of the list, or rows have nothing in it."""
+    """Lists the actual values of the filter's first field, for when nothing matches: ``States here: running 12, failed
+    3.`` Empty if the filter names no field or the rows have no values.
+    """
     for term in split(text):
         field = _FIELD.fullmatch(term)
         read = _reader(field[1].lower(), spec) if field is not None else None
@@ -161,7 +161,7 @@ def _plural(word: str) -> str:
     return f"{word}es" if word.endswith("s") else f"{word[:-1]}ies" if word.endswith("y") else f"{word}s"
 
 
-#: Values of a field that an empty list names.
+#: Maximum number of field values that an empty list suggests.
 _VALUES = 8
 _LABELLED = frozenset(
     {Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET}
@@ -169,7 +169,7 @@ _LABELLED = frozenset(
 
 
 def split(text: str) -> list[str]:
-    """Words with quotes taken off; a quote that is never closed is a letter like any other."""
+    """Splits into terms and removes quotes; an unclosed quote is a literal character."""
     terms: list[str] = []
     current = ""
     started = False
@@ -193,7 +193,7 @@ def split(text: str) -> list[str]:
 
 
 def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
-    """Looks for a word in (text as it is, text in small letters)."""
+    """Returns a matcher for a word that takes (text, lowercased text), and an error if any."""
     error = ""
     exact = word != word.lower()
     if _REGEX.search(word):
@@ -209,15 +209,18 @@ def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
 
 
 def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
-    """Looks for letters in this order in a row's name, whatever stands between them."""
+    """Returns a predicate that matches the letters in a row's name, in order, with anything between them."""
     pattern = re.compile(".*?".join(map(re.escape, letters)), re.IGNORECASE if letters == letters.lower() else 0)
     name = next((column for column in spec.columns if column.id == "name"), spec.columns[0])
     return lambda row, ctx: pattern.search(_text(name, row, ctx)) is not None
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
-    """Looks for a field's value: a regular expression anywhere, else whole words of the text (``worker-1`` is not
-    in ``worker-10``), of which the last may go on while it is being typed."""
+    """Returns a matcher for a field's value, and an error if any.
+
+    A regular expression matches anywhere; other values match whole words (``worker-1`` does not match ``worker-10``).
+    With ``open_end``, the last word matches as a prefix.
+    """
     if not value or _REGEX.search(value):
         return _matcher(value)
     end = "" if open_end else r"(?![\w-])"
@@ -260,8 +263,9 @@ def _unknown(what: str, name: str, spec: TableSpec[Any], valid: Iterable[str]) -
 
 
 def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
-    """The figure that ``cpu>50%`` compares, and the test; ``None`` for a term that compares nothing of the list. Last,
-    what is wrong with it."""
+    """Parses a comparison such as ``cpu>50%`` into (metric, test, error); the test is ``None`` if the term compares no
+    metric of the list.
+    """
     match = _MEASURE.fullmatch(term)
     if match is None:
         return "", None, ""
@@ -269,7 +273,7 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
     percent = value.endswith("%") and name in spec.measures
     if percent and f"{name}%" not in spec.measures:
         return name, _all, f"{term} is a part of nothing; write {name}{sign}1m."
-    # Other columns that begin with the highest have times and texts.
+    # Other descending columns hold times or text.
     counts = [c for c in spec.columns if c.sort and c.descending and c.align == "r"]
     read = spec.measures.get(f"{name}%" if percent else name) or next(
         (c.sort for c in counts if name in (c.id, c.title.lower())), None
@@ -281,11 +285,11 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
         return name, None, _unknown("figure", match[1], spec, metrics)
     number = _NUMBER.fullmatch(value)
     if number is None:
-        # All rows stay until there is a number.
+        # Match all rows until a number is typed.
         return name, _all, f"{term} compares with no number; write {name}{sign}50 or {name}{sign}1g."
     limit = float(number[1]) * 1024 ** " kmgt".index(number[2].lower() or " ")
     compare, read_metric = _COMPARES[sign], read
-    # A figure that is not known is below zero, and neither high nor low.
+    # An unknown metric is negative and matches no comparison.
     return name, lambda row, ctx: (at := cast(float, read_metric(row, ctx))) >= 0 and compare(at, limit), ""
 
 
@@ -305,7 +309,7 @@ def _text(column: Column[Any], row: Any, ctx: RenderContext) -> str:
 
 
 def _label(value: str, open_end: bool) -> Test:
-    """``key`` has it, ``key=value`` has it with that value (whole, as Docker compares)."""
+    """Matches ``key`` if the label exists, ``key=value`` if it has exactly that value, as in Docker."""
     key, equals, expected = value.partition("=")
 
     def test(row: Any, _ctx: RenderContext) -> bool:
@@ -319,16 +323,16 @@ def _label(value: str, open_end: bool) -> Test:
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
-    """The same over a declared field, whose text is ``a=b c=d`` (values may have blanks themselves)."""
+    """Like ``_label``, for a declared field with the text ``a=b c=d`` (values may contain spaces)."""
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "
 
 
 class _Haystack:
-    """Texts that bare words look through, made when a row is first looked at.
+    """Lazily built search text of each row.
 
-    Rows of the model are values: one that changed is another object. Its text is kept by identity, with the row
-    held so that its identity is not given to another; only texts that do not depend on time are.
+    Rows are immutable, so texts are cached by row identity; the row is kept alive so that its ``id`` is not reused.
+    Only time-independent text is included.
     """
 
     def __init__(self, spec: TableSpec[Any]) -> None:
@@ -338,7 +342,7 @@ class _Haystack:
         self._ctx: RenderContext | None = None
 
     def of(self, row: Any, ctx: RenderContext) -> tuple[str, str]:
-        """The text as it is, and in small letters."""
+        """Returns the row's text and its lowercase form."""
         if ctx is not self._ctx:
             self._ctx = ctx
             self._invalidate(ctx.snapshot)
@@ -353,7 +357,7 @@ class _Haystack:
         return whole, lowered
 
     def _invalidate(self, snapshot: Snapshot) -> None:
-        """A text may be made of other objects than the row: it holds as long as none of their kinds changed."""
+        """Clears the cache if a kind that the texts depend on has changed."""
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         if len(maps) != len(self._maps) or any(new is not old for new, old in zip(maps, self._maps, strict=True)):
@@ -361,11 +365,10 @@ class _Haystack:
         self._maps = maps
 
     def is_for(self, spec: TableSpec[Any]) -> bool:
-        """Tells whether it was made for a list."""
         return self._spec is spec
 
     def test(self, matcher: Callable[[str, str], bool]) -> Test:
-        """A predicate that looks for one word."""
+        """Returns a predicate that applies ``matcher`` to a row's text."""
         of = self.of
         return lambda row, ctx: matcher(*of(row, ctx))
 
@@ -375,9 +378,9 @@ class _Haystack:
         return "\n".join(_text(column, row, ctx) for column in self._spec.columns if column.id not in _TIMED)
 
 
-#: By list: each letter typed makes another filter, and none should read all rows again.
+#: Cached per list: every keystroke compiles a new filter, which should not reread all rows.
 _HAYSTACKS: dict[str, _Haystack] = {}
-#: Lists whose texts are kept at once.
+#: Maximum number of lists with cached texts.
 _LISTS = 2
 
 

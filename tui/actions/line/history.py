@@ -1,4 +1,4 @@
-"""Lines typed at ``:``, walked with up and down, kept in the state folder for the next run."""
+"""History of the ``:`` line, browsed with up and down and saved in the state directory."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from backends import folders
 from backends.redaction import redacted_text
 from tui.frame.line_edit import is_printable
 
-#: Lines kept, in memory and in the file.
+#: Maximum number of lines, in memory and in the file.
 MAX_LINES = 500
 
 
-#: Stands in the file for a line break inside a line.
+#: Encodes a line break inside an entry in the file.
 _BREAK = "\r"
 
 
@@ -21,15 +21,15 @@ def _is_plain(line: str) -> bool:
 
 
 def is_safe_to_store(line: str) -> bool:
-    """Tells whether a line may be kept: one with a value of a name like PASSWORD, TOKEN or KEY may not."""
+    """Returns whether a line has no secret, such as a value for PASSWORD, TOKEN or KEY."""
     return redacted_text(line) == line
 
 
 class CommandHistory:
-    """Lines, oldest first, each once. Reading and writing never raise: a history that cannot be kept is none."""
+    """Unique lines, oldest first. I/O errors are ignored."""
 
     def __init__(self, path: Path | None = None) -> None:
-        """``path`` ``None`` keeps it in memory only (demo, tests)."""
+        """With ``path`` ``None``, the history is in memory only (demo, tests)."""
         self._path = path
         self._lines = self._read()
         self._at = len(self._lines)
@@ -41,7 +41,7 @@ class CommandHistory:
         return tuple(self._lines)
 
     def add(self, line: str) -> None:
-        """Remembers a line that was run. One with a blank in front is not, as in shells."""
+        """Records a line that was run. As in shells, a line with a leading space is skipped."""
         entry = line.rstrip()
         if entry and not entry[0].isspace() and _is_plain(entry):
             self._lines = [*(known for known in self._lines if known != entry), entry][-MAX_LINES:]
@@ -50,16 +50,18 @@ class CommandHistory:
 
     @property
     def browsing(self) -> bool:
-        """Tells whether the line shows an earlier one now."""
+        """Whether an earlier line is being shown."""
         return self._at < len(self._lines)
 
     def reset(self) -> None:
-        """A new line is begun."""
+        """Starts a new line."""
         self._at, self._draft = len(self._lines), ""
 
     def walk(self, step: int, typed: str) -> str | None:
-        """The line before (-1) or after (1) that begins with what was typed when the walk began; behind the newest
-        stands that itself. ``None`` at the ends."""
+        """Returns the previous (-1) or next (1) line that starts with the text typed before browsing began.
+
+        After the newest comes that text itself; ``None`` at either end.
+        """
         if not self.browsing:
             self._draft = typed
         at = self._at + step

@@ -1,4 +1,4 @@
-"""From a docker command to the form that it fills."""
+"""Finds the form that a docker command fills in."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def _words(text: str) -> tuple[str, ...]:
 
 
 def has_form(text: str) -> bool:
-    """Tells whether the verb of a docker command has a form."""
+    """Returns whether a docker command's verb has a form."""
     from tui.forms.registry import BY_WORDS
 
     words = _words(text[docker_start(text)[0] :])
@@ -26,7 +26,7 @@ def has_form(text: str) -> bool:
 
 
 def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
-    """Finds the form of a line, to be filled from it; a sentence where there is none."""
+    """Returns the location of the form prefilled from a line, or an error message."""
     from backends.change.cli.environment import CommandEnvironment
     from tui.forms.registry import BY_WORDS, form, form_location
     from tui.forms.values import pasted_line
@@ -42,7 +42,7 @@ def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
     pasted = pasted_line(line, CommandEnvironment(api_version=engine.api_version if engine is not None else ""))
     spec = form(name)
     if spec.key_of is None:
-        # A bare verb fills nothing; what is wrong in a longer line is said by the form.
+        # A bare verb prefills nothing; the form reports errors in a longer line.
         return form_location(name, None, "" if line.endswith((" ".join(words), spec.verb.short_name)) else line)
     if pasted is None or pasted.request is None:
         return "The form needs the name of the object: type it first."

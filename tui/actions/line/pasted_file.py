@@ -1,4 +1,4 @@
-"""A pasted compose file: kept in the state folder, so that a docker command can name it."""
+"""Saves a pasted compose file in the state directory, so that a docker command can refer to it."""
 
 from __future__ import annotations
 
@@ -12,9 +12,8 @@ _COMPOSE = re.compile(r"^services:\s*(?:#.*)?$", re.MULTILINE)
 
 
 def save_pasted_compose(text: str) -> str:
-    """The path of a file with a pasted compose file, quoted for a line; empty for other text, and where no file can be
-    written."""
-    text = re.sub(r"\r\n?", "\n", text)  # as terminals send it
+    """Saves a pasted compose file and returns its shell-quoted path; empty for other text or if writing fails."""
+    text = re.sub(r"\r\n?", "\n", text)  # terminals send CR or CRLF
     if not _COMPOSE.search(text):
         return ""
     path = os.path.join(folders.state(), f"pasted-{sha256(text.encode()).hexdigest()[:8]}.yaml")

@@ -1,5 +1,4 @@
-"""Paths of files of this machine, for values that are read here and not by the engine; and for those that the engine
-reads where it is on this machine."""
+"""Completes local paths, for values that the client reads, or that a local engine reads."""
 
 from __future__ import annotations
 
@@ -11,13 +10,15 @@ from backends import folders, own_container
 from backends.local_machine import why_not_local
 from backends.model import Snapshot
 
-#: Entries of a folder that are looked at, and paths that are offered.
+#: Maximum number of directory entries scanned, and of paths suggested.
 MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 
 
 def paths(typed: str) -> tuple[tuple[str, str], ...]:
-    """(path, what it is) of the entries whose path begins with what is typed, folders with a slash at their end.
-    Empty where the folder cannot be read. A ``~`` at the begin is written out: nobody reads it later."""
+    """Returns (path, type) for the entries that start with ``typed``; directories end in a slash.
+
+    Empty if the directory cannot be read. A leading ``~`` is expanded here, because nothing expands it later.
+    """
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):
         head = folders.expand(head)
@@ -38,7 +39,7 @@ def paths(typed: str) -> tuple[tuple[str, str], ...]:
 
 
 def is_local_engine(endpoint: str, snapshot: Snapshot) -> bool:
-    """Tells whether the engine at an endpoint is known to see the files that we see."""
+    """Returns whether the engine at an endpoint is known to share this process's filesystem."""
     if own_container.inside():
         return False
     return snapshot.engine is not None and not why_not_local(endpoint, snapshot.engine, socket.gethostname())

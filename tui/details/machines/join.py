@@ -30,7 +30,7 @@ _MARKS: Mapping[CheckState, tuple[str, str]] = MappingProxyType(
         CheckState.WAIT: ("changing", "chg"),
     }
 )
-#: (id of the check, heading where there is room, where there is none, cells of each).
+#: (check ID, wide heading, narrow heading, wide width, narrow width).
 _COLUMNS: tuple[tuple[str, str, str, int, int], ...] = (
     ("ssh", "SSH", "SSH", 9, 4),
     ("engine", "ENGINE", "ENG", 12, 4),
@@ -43,29 +43,29 @@ _COLUMNS: tuple[tuple[str, str, str, int, int], ...] = (
     ("data", "UDP", "4789", 10, 5),
     ("modules", "MODULES", "MOD", 9, 4),
 )
-#: Columns whose port is the swarm's choice: (protocol, which of the checks, the usual one).
+#: Columns whose port depends on the swarm's settings: (protocol, index of the check, default ID).
 _CONFIGURABLE_PORTS = MappingProxyType({"managers' port": ("/tcp", 0, "2377/tcp"), "data": ("/udp", -1, "4789/udp")})
 
 
 @dataclass(frozen=True, slots=True)
 class Candidates:
-    """All that the page shows."""
+    """State of the join page."""
 
     rows: Sequence[JoinCandidate]
     at: int = 0
-    """Number of the row with the cursor."""
+    """Index of the row under the cursor."""
     edit: LineEdit | None = None
-    """The machine being typed; ``None`` while the list has the keys."""
+    """The machine being typed; ``None`` while the list has focus."""
     problem: str = ""
     """Error in the typed machine."""
     suggestions: Sequence[str] = ()
-    """Hosts of ssh_config that fit what is typed."""
+    """Hosts from ssh_config that match the typed text."""
     hidden: bool = False
-    """True while another page has the keys: the cursor is not shown."""
+    """True while another page has focus; the cursor is then hidden."""
 
 
 def status_line(row: JoinCandidate, short: bool = False) -> Line:
-    """``● ready to join`` and its like; ``short`` is one word."""
+    """Returns a status such as ``● ready to join``; one word with ``short``."""
     stops = sum(check.state in (CheckState.STOP, CheckState.FAIL) for check in row.checks)
     statuses = {
         "ready": ("ok", "ok", "ready to join"),
@@ -92,7 +92,7 @@ def status_line(row: JoinCandidate, short: bool = False) -> Line:
 
 
 def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[list[Line], int]:
-    """(rows of the page at a width, number of the row with the cursor)."""
+    """Returns the rows of the page at a width, and the index of the cursor row."""
     out: list[Line] = [BLANK]
     if candidates.edit is not None:
         out += _input_rows(candidates, cells)
@@ -147,8 +147,10 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """The check that a column shows. Which ports the managers and overlay traffic have is the swarm's choice: they
-    are the first and the last that are tried."""
+    """Returns the ID of the check that a column shows.
+
+    The manager and overlay ports are configurable; they are the first and the last that are tested.
+    """
     if column not in _CONFIGURABLE_PORTS:
         return column
     protocol, at, usual = _CONFIGURABLE_PORTS[column]
@@ -252,7 +254,7 @@ def _findings(row: JoinCandidate, cells: int) -> list[Line]:
     for check in sorted(with_message, key=lambda one: _ORDER.get(one.state, 5)):
         symbol, tone = _MARKS[check.state] if check.state is not CheckState.OK else _MARKS[CheckState.UNKNOWN]
         if check.message in seen and not check.fix:
-            continue  # the same of another port
+            continue  # same message for another port
         seen.add(check.message)
         label = "ports" if check.state in (CheckState.OK, CheckState.UNKNOWN) and "/" in check.id else check.id
         head = line((f"  {sym(symbol)} ", tone), (label.ljust(10), tone if tone in ("err", "warn") else "muted"))

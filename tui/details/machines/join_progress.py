@@ -118,7 +118,7 @@ def _steps(row: JoinCandidate, cells: int) -> list[Line]:
 
 
 def command_rows(row: JoinCandidate, cells: int) -> list[Line]:
-    """The docker command that the join equals; nothing before it is joined."""
+    """Returns the equivalent docker command; empty before the join has started."""
     if row.progress is None or not row.progress.command:
         return []
     note = "Any machine with the token can join; it never appears in a log, the journal or a process list."

@@ -1,4 +1,4 @@
-"""The page that edits a node's mapping: the form, and where the present login comes from."""
+"""Page that edits a node's SSH settings: the form, and where the current login comes from."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ if TYPE_CHECKING:
     from backends.ssh.report import Reach
     from backends.ssh.target import SshTarget
 
-#: Cells of the labels of the form.
+#: Width of the form's labels.
 _LABEL = 9
-#: Cells of who said so, and the width from which there is room for it.
+#: Width of the source column, and the minimum page width for showing it.
 _SOURCE, _ROOMY = 20, 48
 _LABELS = {"host": "Host", "port": "Port", "user": "User", "key": "Key", "jump": "Jump", "socket": "Socket"}
 _LABELS |= {"sudo": "Sudo", "name": "For"}
@@ -33,12 +33,12 @@ _DEFAULTS = {"jump": "directly", "socket": "/var/run/docker.sock", "key": "the a
 
 @dataclass(frozen=True, slots=True)
 class MappingForm:
-    """All that the form shows."""
+    """State of the form."""
 
     draft: MappingDraft
     saved: MappingDraft
     at: int
-    """Number of the field with the cursor; one past the last is the button."""
+    """Index of the field under the cursor; one past the last is the button."""
     edit: LineEdit
     names: Sequence[str]
     """Names that the entry may have."""
@@ -51,7 +51,7 @@ class MappingForm:
 
 
 def form_rows(form: MappingForm, cells: int) -> tuple[list[Line], list[int]]:
-    """(rows, the first row of each field and of the button) of the form at a width."""
+    """Returns the form's rows at a width, and the first row of each field and of the button."""
     facts = {fact.field: fact for fact in form.target.facts} if form.target is not None else {}
     defaults = {field: fact.value for field, fact in facts.items()}
     rows: list[Line] = [BLANK]
@@ -108,7 +108,7 @@ def _field(
 
 
 def _below(form: MappingForm, field: str, selected: bool, changed: bool, cells: int) -> list[Line]:
-    """The error of a field, its old value, or its help; at least one row, so that nothing jumps."""
+    """Returns a field's error, old value or help; at least one row, so that the layout does not jump."""
     error = problem(form.draft, field)
     if error:
         rows = wrap(f"{sym('fail')} {error}", max(10, cells - _LABEL))
@@ -150,7 +150,7 @@ def _help(field: str) -> str:
 def login_rows(
     node: Node, reach: Reach | None, tested: Reach | None, trying: str, ctx: RenderContext, cells: int
 ) -> list[Line]:
-    """Origin of the present login of a node; above it the result of a test of the draft."""
+    """Returns where a node's current login comes from, below the result of testing the draft."""
     sheet = Sheet(ctx, cells, label=11)
     if trying:
         sheet.text((f"{sym('changing')} ", "chg"), trying)

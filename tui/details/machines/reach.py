@@ -1,4 +1,4 @@
-"""SSH access to each node: a word for lists, a sentence for pinned rows, everything for details."""
+"""SSH access to each node: a short status for lists, a message for pinned rows, and full details."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from backends.ssh.report import Reach
     from backends.ssh.target import SshTarget
 
-#: Answers that a node waits for, by the kind of the question.
+#: What a node is waiting for, by kind of prompt.
 _AWAITED = {"passphrase": "a passphrase", "password": "a password", "prompt": "an answer", "host key": "its host key"}
-#: Ways to the engine once the login stands, for people.
+#: Display text for each method of reaching the engine after login.
 _ENGINE_ACCESS = {
     "ssh": "its socket, forwarded",
     "ssh, dial-stdio": "docker system dial-stdio",
@@ -36,8 +36,11 @@ _ENGINE_ACCESS = {
 
 
 def reached_line(node: Node, ctx: RenderContext) -> Line:
-    """``● this engine``, ``● ssh deploy``, ``● ssh via manager-1``, ``✗ host key changed``, ``? no answer, 6m``,
-    ``◐ connecting``, ``▲ waits for a passphrase``."""
+    """Returns a node's connection status.
+
+    Examples: ``● this engine``, ``● ssh deploy``, ``● ssh via manager-1``, ``✗ host key changed``, ``? no response,
+    6m``, ``◐ connecting``, ``▲ needs a passphrase``.
+    """
     if node.id == ctx.snapshot.node_id:
         return state("ready", "this engine")
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
@@ -53,8 +56,9 @@ def reached_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def reached_text(node: Node, ctx: RenderContext) -> str:
-    """``reached_line`` as a text without symbol, followed by the login, its source and the way to the engine, or by the
-    problem."""
+    """Returns ``reached_line`` without its symbol, followed by the login, its source and the access method, or the
+    problem.
+    """
     status = plain(reached_line(node, ctx))
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
     if link is None:
@@ -72,7 +76,7 @@ def reached_text(node: Node, ctx: RenderContext) -> str:
 
 
 def trouble_line(link: Link, reach: Reach | None, ctx: RenderContext) -> Line:
-    """Reason why a node is not reached, short enough for a column."""
+    """Returns why a node is unreachable, short enough for a column."""
     problem = reach.problem if reach is not None else None
     match problem:
         case HostKeyChanged():
@@ -96,13 +100,13 @@ def trouble_line(link: Link, reach: Reach | None, ctx: RenderContext) -> Line:
 
 
 def awaited_input(reach: Reach | None, ctx: RenderContext) -> str:
-    """Answer that a node waits for: ``a passphrase``, ``an answer``."""
+    """Returns what a node is waiting for: ``a passphrase``, ``an answer``."""
     question = question_of(reach, ctx)
     return _AWAITED.get(question.kind, "an answer") if question is not None else "an answer"
 
 
 def question_of(reach: Reach | None, ctx: RenderContext) -> Question | None:
-    """The question that a node waits for, among those that are open."""
+    """Returns the open prompt that a node is waiting for."""
     if reach is None or reach.link is None or _phase(reach) != "asking":
         return None
     hops = (*reach.link.target.jump, reach.link.target)
@@ -122,13 +126,13 @@ def _is_about(question: Question, target: SshTarget) -> bool:
 
 
 def logins_waiting(ctx: RenderContext) -> int:
-    """Counts logins that wait for an answer: each question once for every node that needs it."""
+    """Counts logins that are waiting for input; a prompt counts once for every node that needs it."""
     nodes = [question_of(reach, ctx) for reach in ctx.reach.values()] if ctx.ssh_prompts else []
     return sum(max(1, count, nodes.count(question)) for question, count in ctx.ssh_prompts)
 
 
 def is_stale(node_id: str, ctx: RenderContext) -> bool:
-    """True for a node whose data is old: its engine no longer answers, or access is refused."""
+    """True for a node whose data is stale: its engine no longer responds, or access is denied."""
     link = ctx.snapshot.links.get(node_id)
     return link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING)
 
@@ -151,7 +155,7 @@ def _connection_label(link: Link, reach: Reach | None, ctx: RenderContext) -> st
 
 
 def host_label(host: str, ctx: RenderContext) -> str:
-    """A host as the swarm calls it, where it is one of its nodes."""
+    """Returns the node name of a host if it is a swarm node, else the host."""
     return next((n.name for n in ctx.snapshot.nodes.values() if host in (n.address, n.hostname)), host)
 
 
@@ -159,8 +163,11 @@ def host_label(host: str, ctx: RenderContext) -> str:
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
-    """(its place, first 0: what only a person can answer, then what is wrong, then what is old; why a node could not
-    be asked; the key that helps). ``held`` is what is known of it from before (``5 containers``), or empty."""
+    """Returns (sort rank, why a node could not be queried, key hint).
+
+    Prompts rank first, then errors, then stale data. ``cached`` describes what is still known about it (``5
+    containers``), or is empty.
+    """
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
     if link is None:
         return 4, _row("unknown", "muted", node.name, "not asked yet"), ()
@@ -193,7 +200,7 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
 
 
 def _as_clause(text: str) -> str:
-    """A sentence as part of one; a name at its start keeps its case."""
+    """Turns a sentence into a clause; a name at its start keeps its case."""
     first = text.partition(" ")[0]
     clause = text[:1].lower() + text[1:] if first in ("The", "It", "No", "There", "This") else text
     return clause.removesuffix(".")
@@ -207,7 +214,7 @@ def _row(symbol: str, tone: str, name: str, why: str) -> Line:
 
 
 def reach_block(sheet: Sheet, node: Node) -> None:
-    """Access to a node: the login and its source, the key, the way to the engine; attempts where that failed."""
+    """Adds a node's access details: login and its source, key, engine access, and any failed attempts."""
     ctx = sheet.ctx
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
     is_local = node.id == ctx.snapshot.node_id
@@ -267,7 +274,7 @@ def _login(sheet: Sheet, node: Node, link: Link, reach: Reach) -> None:
 
 
 def address(target: SshTarget) -> str:
-    """``deploy@10.20.1.21:22``: with the port always, since that is what one looks for here."""
+    """Returns ``deploy@10.20.1.21:22``, always with the port, since that is what users check here."""
     host = f"[{target.host}]" if ":" in target.host else target.host
     return f"{target.user}@{host}:{target.port}"
 

@@ -27,10 +27,10 @@ _PREFIX = {WORKER: "SWMTKN-1-", MANAGER: "SWMTKN-1-", UNLOCK: "SWMKEY-1-"}
 
 @dataclass(frozen=True, slots=True)
 class Secrets:
-    """The secret that the page shows now."""
+    """The currently revealed secret."""
 
     which: str = ""
-    """The shown secret: ``worker``, ``manager``, ``unlock``; empty is none."""
+    """``worker``, ``manager`` or ``unlock``; empty if none is revealed."""
     value: str = field(default="", repr=False)
     until: float = 0.0
     """Time at which it is hidden, in seconds since the epoch."""
@@ -78,7 +78,7 @@ def _secret(which: str, title: str, show: str, secrets: Secrets, ctx: RenderCont
         text = line((_PREFIX[which] + DOTS, "muted"), "  ", keys((show, "shows it")))
         return [*out, *_fact(label, text, cells)]
     room = max(20, cells - 16)
-    # A secret is never broken at blanks: there are none in it.
+    # A secret has no spaces to wrap at.
     parts = [secrets.value[at : at + room] for at in range(0, len(secrets.value), room)]
     for number, part in enumerate(parts):
         out.append(line(((label if number == 0 else "").ljust(11).rjust(13), "muted"), " ", (part, "strong bold")))
@@ -141,7 +141,7 @@ def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
 
 
 def secret_of(response: object, which: str) -> str:
-    """The secret in the engine's answer to ``GET /swarm`` or ``GET /swarm/unlockkey``; empty where it has none."""
+    """Returns the secret in the response to ``GET /swarm`` or ``GET /swarm/unlockkey``; empty if it has none."""
     if not isinstance(response, Mapping):
         return ""
     if which == UNLOCK:

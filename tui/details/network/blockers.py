@@ -1,4 +1,4 @@
-"""Users that keep a network from being removed, as rows. Pure."""
+"""Renders the objects that prevent a network from being removed."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.look.symbols import sym
 from tui.text.fit import cut_line, fit, wrap
 from tui.text.span import BLANK, Line, line
 
-#: Holders shown at once; tasks of a service give way first.
+#: Maximum number of holders shown; a service's tasks are dropped first.
 MAX_HOLDERS = 14
 _KINDS = {UsageKind.STOPPED: "stopped", UsageKind.STALE: "stale"}
 
@@ -29,8 +29,10 @@ def blocker_rows(
     engine_error: str,
     tasks: bool = True,
 ) -> list[Line]:
-    """Sentence, users, nodes not asked, losses, the engine's words. ``numbers`` are those of the keys,
-    by ``id`` of the holder. ``tasks`` shows those of each service too."""
+    """Renders the message, the holders, unchecked nodes, what would be lost, and the engine's error.
+
+    ``numbers`` maps a holder's ``id()`` to its number key. ``tasks`` also lists each service's tasks.
+    """
     held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
     rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]
     wide = cells >= 90
@@ -60,7 +62,7 @@ def blocker_rows(
 
 
 def format_unchecked(missing: Sequence[tuple[str, str]]) -> str:
-    """``worker-4 (host key changed), worker-5 and worker-6 (down)``: by reason."""
+    """Groups nodes by reason: ``worker-4 (host key changed), worker-5 and worker-6 (down)``."""
     reasons: dict[str, list[str]] = {}
     for name, why in missing:
         reasons.setdefault(why, []).append(name)

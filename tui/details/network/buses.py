@@ -1,4 +1,4 @@
-"""Traffic drawn over the networks: each a bus, services tapped into it, and who calls whom as arrows between."""
+"""Draws traffic on networks: each network is a bus with services attached, and connections are arrows."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ from tui.text.clean import clean
 from tui.text.fit import cut_text, width
 from tui.text.span import Line
 
-#: Cells of the networks' names, to the first service behind them, and from one to the next, at least and at most.
+#: In cells: width of the network names, offset of the first service, and minimum and maximum service spacing.
 _LABELS, _FIRST, _STEP, _WIDEST = 19, 4, 11, 18
-#: Rows with the names of the services.
+#: Header rows, for the service names.
 _HEAD = 2
 
-#: A side of a connection: an object, or ``None`` for the outside.
+#: One end of a connection: an object, or ``None`` for external hosts.
 Side = Key | None
 
 
 class _BusPair(NamedTuple):
-    """All connections between two over one network."""
+    """All connections from one client to one server over one network."""
 
     caller: Side
     called: Side
@@ -40,12 +40,12 @@ class _BusPair(NamedTuple):
 
     @property
     def label(self) -> str:
-        """Open connections; a dot where all have closed."""
+        """The number of open connections, or a dot if all have closed."""
         return str(self.now or "·")
 
 
 class _CallGraph:
-    """Who talks to whom, worked out once for all drawings of it."""
+    """The graph of who connects to whom, computed once and shared by all drawings."""
 
     def __init__(self, traffic: Traffic, snapshot: Snapshot) -> None:
         self._services = snapshot.services
@@ -55,7 +55,7 @@ class _CallGraph:
             if flow.caller.key != flow.called.key:
                 counts[flow.caller.key, flow.called.key, flow.network] += flow.now
         self.pairs = sorted((_BusPair(*sides, now) for sides, now in counts.items()), key=lambda pair: -pair.now)
-        """The most connections first."""
+        """Sorted by connection count, descending."""
         calls, self._neighbours = defaultdict[Side, list[Side]](list), defaultdict[Side, list[Side]](list)
         for pair in self.pairs:
             calls[pair.caller].append(pair.called)
@@ -63,7 +63,7 @@ class _CallGraph:
             self._neighbours[pair.called].append(pair.caller)
         running = sorted((one.key for one in snapshot.services.values() if is_up(one)), key=self.name)
         self._order = dict[Side, None]()
-        """Callers before those they call, along the most connections from the outside on; then who is silent."""
+        """Callers before callees, following the busiest connections from outside; then services without traffic."""
         for start in (*([None] if None in calls else ()), *calls, *running):
             stack = [start]
             while stack:
@@ -73,7 +73,6 @@ class _CallGraph:
                     stack += reversed(calls.get(side, ()))
 
     def has_traffic(self, side: Side) -> bool:
-        """Whether it has any connection."""
         return side in self._neighbours
 
     def name(self, side: Side) -> tuple[str, str]:
@@ -85,8 +84,7 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """All in their order. Where not all have room: the one in focus, those it talks with, those that these talk
-        with, and so on."""
+        """Returns up to ``room`` endpoints in order, preferring those closest to ``focus`` in the graph."""
         near = [focus] if focus in self._order else []
         for side in near:
             if len(near) < room < len(self._order):
@@ -103,7 +101,7 @@ def _call_graph(traffic: Traffic, snapshot: Snapshot) -> _CallGraph:
 
 
 def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """The drawing in ``height`` rows of ``cells`` cells; the one in ``focus`` is in the accent."""
+    """Draws the buses in ``height`` rows of ``cells`` cells, with ``focus`` highlighted."""
     related, snapshot = relations(ctx.snapshot), ctx.snapshot
     graph = _call_graph(traffic, snapshot)
     room = cells - _LABELS - 2 * _FIRST
@@ -174,8 +172,10 @@ def _tops(
     focus: Side,
     height: int,
 ) -> dict[str, int]:
-    """The row of each network, along its callers. Where not all have room, those of the one in focus come first, and
-    the last row stays free."""
+    """Assigns each network a row, ordered by its callers.
+
+    If not all fit, the networks of ``focus`` come first and the last row is left free.
+    """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
         callers = [pair.caller for lane in lanes[name] for pair in lane]
@@ -196,7 +196,7 @@ def _tops(
 
 
 def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
-    """What is special about a network, and its style."""
+    """Returns a note about a network, and its style."""
     network = relations(ctx.snapshot).network(name)
     if network is None or network.ingress:
         return ("routing mesh" if network is not None else ""), "muted"
@@ -206,7 +206,7 @@ def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
 
 
 def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
-    """Puts an arrow into the first row in which it crosses no other."""
+    """Adds an arrow to the first lane in which it overlaps no other."""
 
     def ends(one: _BusPair) -> list[int]:
         return sorted((at[one.caller], at[one.called]))
@@ -231,8 +231,9 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bo
 
 
 def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``: the most connections to the one in focus and on from it, with the
-    networks below."""
+    """Draws the busiest chain through ``focus``, with the networks below: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸
+    web``.
+    """
     graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]
     links: list[_BusPair] = []

@@ -1,4 +1,4 @@
-"""Effects of connecting a container to a network: interfaces, default gateway, reachable containers. Pure."""
+"""Effects of connecting a container to a network: interfaces, default gateway, reachable containers."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def effect_rows(
     aliases: Sequence[str],
     priority: int,
 ) -> list[Line]:
-    """The right column of the box: interfaces, reachable containers, DNS names, and how long it lasts."""
+    """Renders the dialog's right column: interfaces, reachable containers, DNS names and persistence."""
     rows: list[Line] = [(("Interfaces afterwards", "strong bold"),)]
     for attachment in container.networks:
         rows.append(

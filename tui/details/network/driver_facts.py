@@ -1,4 +1,4 @@
-"""Network drivers explained: purpose, function, requirements. Sources: Docker's manual and libnetwork's design."""
+"""Reference text for network drivers. Sources: Docker's manual and libnetwork's design document."""
 
 from __future__ import annotations
 
@@ -9,24 +9,22 @@ from backends.state.drivers import purpose
 
 
 class DriverFact(Struct, frozen=True):
-    """Explanation of a driver, in whole sentences."""
+    """Reference text for a driver."""
 
     name: str
     scope: str
     """Scope of its networks: ``local``, ``swarm``, ``both``."""
     span: str
-    """Reach: ``one node``, ``all nodes``, ``the LAN``."""
+    """How far a network extends: ``one node``, ``all nodes``, ``the LAN``."""
     use_case: str
     """Recommended use, in one row."""
     how_it_works: str
-    """Function."""
     features: tuple[tuple[str, str], ...] = ()
     requirements: tuple[tuple[str, str], ...] = ()
     limits: str = ""
-    """Limitations."""
     options: tuple[tuple[str, str], ...] = ()
     create: str = ""
-    """Command that creates such a network; empty where only the engine does."""
+    """Command that creates such a network; empty for predefined networks."""
 
     @property
     def summary(self) -> str:
@@ -137,7 +135,7 @@ _BY_NAME = {fact.name: fact for fact in DRIVERS}
 
 
 def driver_fact(name: str) -> DriverFact:
-    """Explanation of a driver; for plugins a general one."""
+    """Returns the reference text for a driver, or a generic one for a plugin."""
     fact = _BY_NAME.get("null" if name in ("none", "") else name)
     if fact is not None:
         return fact

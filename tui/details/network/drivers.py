@@ -26,7 +26,7 @@ class DriverRow(Value, frozen=True, kw_only=True):
 
     @property
     def key(self) -> Key:
-        """Of the row; a driver is no object of the engine."""
+        """A synthetic row key; a driver is not an engine object."""
         return Key(Kind.ENGINE, f"driver/{self.name}")
 
     @property
@@ -145,7 +145,7 @@ _SCOPES = {
     "plugin": "set by the plugin",
 }
 
-#: The list of drivers; rows are two lines high. ``enter`` goes to ``Place("networks", argument=row.name)``.
+#: The driver list; rows are two lines high. ``enter`` goes to ``Location("networks", argument=row.name)``.
 DRIVER_TABLE: TableSpec[DriverRow] = TableSpec(
     id="drivers",
     title="Drivers",

@@ -49,7 +49,7 @@ def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...
         if container.id not in listed and has_addresses(container) and _has_own_row(container, snapshot):
             rows.append(container_endpoint(container, network, snapshot))
             listed.add(container.id)
-    # A running container tells a moment later itself that it has joined: until then it would be another row.
+    # A running container reports its own attachment shortly afterwards; skip its endpoint to avoid a duplicate row.
     listed |= {
         id for e in network.endpoints if (c := snapshot.containers.get(id := e.container_id)) and has_addresses(c)
     }
@@ -60,7 +60,7 @@ def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...
 
 
 def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow | None:
-    """The endpoint of one task or container; ``None`` where it has none (or is told as its task's)."""
+    """Returns the endpoint of a task or container; ``None`` if it has none or is listed under its task."""
     if key.kind is Kind.TASK:
         task = snapshot.tasks.get(key.id)
         if task is None or task.is_over or all(a.network_id != network.id for a in task.networks):
@@ -76,18 +76,18 @@ def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow |
 
 
 def has_addresses(container: Container) -> bool:
-    """True for a container with addresses: a stopped one only keeps the names of its networks."""
+    """True if the container holds addresses; a stopped one keeps only its network names."""
     return container.state in ("running", "paused")
 
 
 def _has_own_row(container: Container, snapshot: Snapshot) -> bool:
-    """True for a container with a row of its own, not that of its task."""
+    """True if the container is not represented by its task's row."""
     task = snapshot.tasks.get(container.task_id)
     return task is None or task.is_over
 
 
 def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointRow:
-    """A task's endpoint; MAC and aliases where its node was asked."""
+    """Returns a task's endpoint; MAC and aliases are known only if its node is connected."""
     related = relations(snapshot)
     container = related.container_of(task)
     attached = related.attachment(container, network) if container else None
@@ -112,7 +112,7 @@ def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointR
 
 
 def container_endpoint(container: Container, network: Network, snapshot: Snapshot) -> EndpointRow:
-    """The endpoint of a container that is no task's."""
+    """Returns the endpoint of a standalone container."""
     attached = relations(snapshot).attachment(container, network) or Attachment(network=network.name)
     return EndpointRow(
         key=container.key,
@@ -140,13 +140,13 @@ def _inspected_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
         ipv6=host(endpoint.ipv6),
         mac=endpoint.mac,
         endpoint_id=endpoint.endpoint_id,
-        # The routing mesh's own is filed under "ingress-sbox".
+        # The routing mesh's load balancer is listed as "ingress-sbox".
         balancer=not endpoint.container_id or endpoint.container_id.endswith("-sbox"),
     )
 
 
 def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
-    """Its state word and what is written for it: ``in use``, ``balancer``, or the state of its task."""
+    """Returns the state and its display text: ``in use``, ``balancer``, or the task's state."""
     if row.balancer:
         return "none", "balancer"
     if row.task is not None:
@@ -165,7 +165,7 @@ def endpoint_state_line(row: EndpointRow, ctx: RenderContext) -> Line:
 
 
 def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
-    """The description of an endpoint: its place on the network and the sandbox it belongs to."""
+    """Describes an endpoint: its addresses and the sandbox it belongs to."""
     snapshot = ctx.snapshot
     network = snapshot.networks.get(row.network_id)
     node = snapshot.nodes.get(row.node_id)

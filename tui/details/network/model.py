@@ -1,4 +1,4 @@
-"""Drawing of the container network model with the networks here: controller, driver, network, endpoint, sandbox."""
+"""Draws the container network model for the actual networks: controller, driver, network, endpoint, sandbox."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _ROWS = 18
 
 @dataclass(frozen=True, slots=True)
 class _Leaf:
-    """Sandbox with its endpoint; or a remark where a network has none."""
+    """A sandbox and its endpoint, or a placeholder for a network without any."""
 
     address: str
     name: str
@@ -67,7 +67,7 @@ class _Tree:
 
 
 class Canvas:
-    """Cells that are drawn on; a wide character takes two."""
+    """A grid of cells to draw on; a wide character takes two."""
 
     def __init__(self, columns: int, rows: int) -> None:
         self._columns = columns
@@ -105,7 +105,7 @@ class Canvas:
 
 
 def model_lines(ctx: RenderContext, cells: int, driver: str = "") -> tuple[Line, ...]:
-    """The drawing and its explanation at a width; what belongs to ``driver`` is in the accent."""
+    """Returns the diagram and its explanation, with ``driver`` highlighted."""
     out: list[Line] = []
     if cells >= MIN_WIDTH:
         out += _drawing(ctx, cells, driver)
@@ -136,15 +136,16 @@ def _explanation() -> tuple[Line, ...]:
     )
 
 
-#: Drivers in the order they are drawn; where not all fit, those behind give way first.
+#: Drawing order of drivers; the last are dropped first if not all fit.
 _ORDER = ("overlay", "bridge", "macvlan", "host", "ipvlan")
-#: Networks drawn of a driver, each with its number of sandboxes, in growing detail.
+#: Sandboxes to draw per network of a driver, in increasing detail.
 _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 
 
 def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
-    """Drivers with networks that are here: first one network of each that fits, then more of ``driver`` (else of
-    the first) as long as there is room."""
+    """Chooses what to draw: one network per driver that fits, then more of ``driver`` (or the first) while there is
+    room.
+    """
     by_driver: dict[str, list[Network]] = {}
     related = relations(ctx.snapshot)
     for network in ctx.snapshot.networks.values():
@@ -169,7 +170,7 @@ def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
     trees: dict[str, _Tree] = {}
     left = room
     for name in sorted(by_driver, key=lambda d: (d != driver, position(d), d)):
-        # Two sandboxes on one network are what the picture is about: the first driver gets them.
+        # The diagram is about two sandboxes sharing a network, so the first driver gets two.
         for size in (_SIZES[1], _SIZES[0]) if not trees else _SIZES[:1]:
             tree = build_tree(name, size)
             need = tree.cells + (2 if trees else 0)
@@ -180,7 +181,7 @@ def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
     for name in sorted(trees, key=lambda d: (d != driver, position(d), d))[:1]:
         for size in _SIZES[2:]:
             tree = build_tree(name, size)
-            # A network on which nobody is shows nothing.
+            # Skip networks without endpoints.
             if all(leaf.address for b in tree.branches for leaf in b.leaves) and tree.cells - trees[name].cells <= left:
                 left -= tree.cells - trees[name].cells
                 trees[name] = tree
@@ -244,7 +245,7 @@ def _tree(canvas: Canvas, tree: _Tree, x: int, edge: str, own: bool) -> None:
 def _leaf(canvas: Canvas, leaf: _Leaf, x: int, cells: int, edge: str, own: bool) -> None:
     middle = x + cells // 2
     if not leaf.address:
-        # A network without a sandbox of its own: nothing hangs below it but a remark.
+        # A network without sandboxes gets only a note.
         canvas.text(middle, 11, sym("gap"), "line")
         canvas.text(x + max((cells - width(leaf.name)) // 2, 0), 13, leaf.name, "muted")
         return

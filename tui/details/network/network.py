@@ -52,7 +52,7 @@ _BUILT_IN = {
 
 
 def used_line(use: AddressUse, status: str) -> Line:
-    """``12 of 253``; the number in the colour of the state where it gets tight."""
+    """Formats address usage as ``12 of 253``, coloured when the subnet is filling up."""
     if use.size is None:
         return ((number(use.used), "muted"),) if use.used else ()
     tone = {"filling": "warn", "failing": "err"}.get(status, "")
@@ -79,7 +79,7 @@ def network_state_line(network: Network, ctx: RenderContext) -> Line:
 
 
 def network_detail(network: Network, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """The description of a network at a width; ``full`` for its own page."""
+    """Describes a network; ``full`` is for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", network_state_line(network, ctx))
     sheet.fact("scope", _scope(network, ctx.snapshot))

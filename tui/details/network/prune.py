@@ -1,4 +1,4 @@
-"""Networks that a prune removes and keeps, as rows. Pure."""
+"""Renders the networks that a prune removes and keeps."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tui.text.span import Line, line
 def prune_rows(
     pruning: NetworkPruning, marked: Collection[str], cursor_id: str, now: float, cells: int
 ) -> tuple[list[Line], int]:
-    """(the rows, that of the network with the cursor). ``marked`` and ``here`` are IDs of networks."""
+    """Returns the rows and the index of the cursor row. ``marked`` and ``cursor_id`` are network IDs."""
     rows: list[Line] = [*_wrapped("Removes the marked networks, each by name on its own node.", cells)]
     rows += section("Unused", "space marks" if pruning.unused else "", cells)
     at = len(rows)
@@ -85,7 +85,7 @@ def _retained_rows(retained: KeptNetwork, sizes: Sequence[int], cells: int) -> l
 
 
 def summary_rows(removed: Sequence[UnusedNetwork], older: float, label: str, cells: int) -> list[Line]:
-    """Summary: freed addresses, how to undo it, the equal command."""
+    """Renders the summary: freed addresses, how to undo, and the equivalent command."""
     frees = f"{describe_freed(removed)}; nothing stops, no container is touched" if removed else "nothing"
     rows = _fact("frees", frees, cells)
     rows += _fact("undo", ":journal has the command that recreates each one", cells)

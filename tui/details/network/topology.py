@@ -1,4 +1,4 @@
-"""Matrix of services and networks, and which services can reach each other. Pure, with a cursor of its own."""
+"""The matrix of services and networks, with its cursor, and which services can reach each other."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from tui.tables.spec import Detail, RenderContext
 from tui.text.fit import cut_line, fit, width, wrap
 from tui.text.span import BLANK, Line, Span, line
 
-#: Cells of one network's column, the gap behind it included.
+#: Width of a network's column, including the gap after it.
 COLUMN = 13
-#: Cells behind the names of the services.
+#: Gap after the service names, in cells.
 GAP = 2
-#: Rows of the head: name and kind of the networks.
+#: Header rows: network name and kind.
 HEAD = 2
-#: Services listed below "cannot reach" before they are counted.
+#: Maximum number of services named under "cannot reach"; the rest are counted.
 _NAMED = 4
 
 _STEPS = {"up": -1, "down": 1, "page-up": -10, "page-down": 10, "half-up": -5, "half-down": 5}
@@ -36,21 +36,21 @@ class TopologyModel:
         self.services: tuple[Service, ...] = ()
         """Rows, by name."""
         self.networks: tuple[Network, ...] = ()
-        """Columns: the routing mesh, then networks in use by name, then those that nobody uses."""
+        """Columns: ingress, then networks in use by name, then unused networks."""
         self.row = 0
         self.column = 0
         self.removed: Service | None = None
-        """The service that was under the cursor until it went: no other is, until the cursor is moved."""
+        """The service that was removed while selected; nothing is selected until the cursor moves."""
         self.filter = ""
         self._top = 0
         self._left = 0
 
     def update(self, ctx: RenderContext) -> None:
-        """The new state; the cursor stays on its service and network."""
+        """Applies a new snapshot; the cursor stays on its service and network."""
         self._follow(ctx)
 
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
-        """``chosen``: somebody wants other rows, and the next one may have the cursor."""
+        """``by_user``: the user changed the rows, so the cursor may move on to another service."""
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
         self._apply_filter()
@@ -60,7 +60,7 @@ class TopologyModel:
         self.column = _index([n.id for n in self.networks], across.id if across else "", self.column)
 
     def filter_by(self, text: str) -> None:
-        """Keeps services whose name or one of whose networks has ``text`` in it (``!`` turns it round)."""
+        """Keeps services whose name, or a network's name, contains ``text``; a leading ``!`` inverts the match."""
         self.filter = text.strip()
         if self.ctx is not None:
             self._follow(self.ctx, by_user=self.removed is None)
@@ -107,7 +107,7 @@ class TopologyModel:
         """``up down page-up page-down half-up half-down home end left right``; whether the cursor moved."""
         before = (self.row, self.column, self.removed)
         if step in _STEPS:
-            # The row below has come to the place of the one that went.
+            # The row below has taken the removed row's position.
             by = _STEPS[step] - (self.removed is not None and _STEPS[step] > 0)
             self.row = max(0, min(self.row + by, len(self.services) - 1))
         elif step in ("home", "end"):
@@ -130,10 +130,10 @@ class TopologyModel:
                 return True
         return False
 
-    # Pictures
+    # Rendering
 
     def lines(self, cells: int, height: int) -> tuple[Line, ...]:
-        """The matrix in ``height`` rows of ``cells`` cells, scrolled so that the cursor is in sight."""
+        """Renders the matrix in ``height`` rows of ``cells`` cells, scrolled to keep the cursor visible."""
         if self.ctx is None:
             return ()
         if not self.services:
@@ -171,7 +171,7 @@ class TopologyModel:
         return tuple(first), tuple(second)
 
     def _corner(self, names: int) -> Span:
-        """Above the services; says so where the one under the cursor went."""
+        """Returns the heading above the services, or a notice if the selected service was removed."""
         return (
             (f"{fit(f'gone: {self.removed.name}', names - GAP, cut='m')}{' ' * GAP}", "warn")
             if self.removed
@@ -319,7 +319,7 @@ def _index(ids: Sequence[str], wanted: str, before: int) -> int:
 
 
 def _scrolled(first: int, cursor: int, room: int, count: int) -> int:
-    """The first row or column shown so that the cursor is in sight and no room is wasted."""
+    """Returns the first visible row or column that keeps the cursor in view without wasting space."""
     first = min(first, max(0, count - room))
     if cursor < first:
         return cursor

@@ -17,13 +17,13 @@ from tui.text.span import Line, Span, line
 
 
 def _counted(ctx: RenderContext) -> list[Network]:
-    """Networks of the swarm; of a plain engine all."""
+    """Returns the swarm's networks, or all networks on a standalone engine."""
     networks = ctx.snapshot.networks.values()
     return [n for n in networks if n.is_swarm] if ctx.snapshot.in_swarm else list(networks)
 
 
 def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tuple[Network, AddressUse]]:
-    """The fullest networks with their addresses, the fullest first."""
+    """Returns the fullest networks with their address usage, fullest first."""
     s = ctx.snapshot
     if len(networks) > FEW_NETWORKS:
         fullness = relations(s).fullness

@@ -1,4 +1,4 @@
-"""The Overview below its findings: the whole swarm at a glance, laid out for the room there is. Pure."""
+"""The part of the Overview below the findings: the whole swarm at a glance, laid out for the available space."""
 
 from __future__ import annotations
 
@@ -23,8 +23,10 @@ WIDE = 120
 
 
 def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
-    """Everything below the findings, at most ``height`` rows of ``width`` cells; the list itself is
-    ``tui.details.findings.FINDINGS``. Empty before the engine has answered."""
+    """Renders everything below the findings in at most ``height`` rows; empty until the engine has responded.
+
+    The findings list itself is ``tui.details.findings.FINDINGS``.
+    """
     if ctx.snapshot.engine is None or height < 2 or width < 20:
         return ()
     if not ctx.snapshot.is_manager:
@@ -36,7 +38,7 @@ def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
     return _CUT.get((lines,), lambda: tuple(cut_line(row, width) for row in lines[:height]), hash((width, height)))
 
 
-#: Seconds that figures of networks may lag behind: containers change with every event, addresses hardly do.
+#: Seconds that network usage may be stale: containers change with every event, addresses rarely do.
 _LAG = 2.0
 
 _SWARM: Memo[Block] = Memo()
@@ -51,7 +53,7 @@ _LAYOUT: Memo[list[Line]] = Memo()
 
 
 def _blocks(ctx: RenderContext, cells: tuple[int, ...], height: int) -> tuple[Block, Block, Block]:
-    """Swarm, nodes and services; each is drawn anew only when its part of the snapshot changed."""
+    """Returns the swarm, nodes and services blocks; each is rebuilt only if its part of the snapshot changed."""
     s = ctx.snapshot
     health = services_health(s, ctx.now)
     swarm = _SWARM.get(
@@ -124,15 +126,15 @@ def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
 
 
 def _top_height(ctx: RenderContext, swarm: Block, height: int) -> int:
-    """Rows of the upper blocks: what the swarm has to say, or all there is where too little would be left below."""
+    """Returns the height of the upper blocks: their content, or the full height if too little would remain below."""
     needed = max(len(swarm.rows), min(len(ctx.snapshot.nodes), 8) + 3) + 1
-    # Below that a second row of blocks has five rows at least, or there is none.
+    # The lower blocks need at least five rows, or are omitted.
     top = min(needed, height) if height < needed + 6 else needed
     return height if height - top < 5 else top
 
 
 def _column(upper: Block, lower: Block, height: int) -> Block:
-    """Two blocks in one column, the second with its own rule; the first gives way."""
+    """Stacks two blocks in one column; the upper one is truncated first."""
     room = height - 1
     below = min(len(lower.rows), max(room // 3, 1))
     above = room - below - 1
@@ -144,7 +146,7 @@ def _column(upper: Block, lower: Block, height: int) -> Block:
 
 
 def _share(width: int, parts: tuple[int, ...]) -> tuple[int, ...]:
-    """``width`` less the lines between, in the proportion of ``parts``."""
+    """Splits ``width``, minus the dividers, in the proportions of ``parts``."""
     room = width - len(parts) + 1
     sizes = [room * part // sum(parts) for part in parts]
     sizes[-1] += room - sum(sizes)
@@ -179,7 +181,7 @@ def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
 
 
 def _non_manager(ctx: RenderContext, engine: EngineInfo, width: int) -> list[Line]:
-    """Overview of a worker, a locked or joining node, or a plain engine: its facts, its objects, the next steps."""
+    """Renders the overview of a worker, a locked or joining node, or a standalone engine, with next steps."""
     s = ctx.snapshot
     cells = text_cells(width)
     membership = engine.swarm

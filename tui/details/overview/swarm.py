@@ -31,7 +31,7 @@ def quorum_line(ctx: RenderContext) -> Line:
 
 
 def fault_tolerance(ctx: RenderContext) -> str:
-    """``survives the loss of 1 manager``, or a warning where it would not."""
+    """Returns ``tolerates the loss of 1 manager``, or a warning."""
     q = quorum(ctx.snapshot)
     if not q.held:
         return f"{q.needed} are needed; the swarm accepts no changes" if q.managers else ""
@@ -96,7 +96,7 @@ def _manager_mark(node: Node) -> Line:
 
 
 def nodes_block(ctx: RenderContext, cells: int, height: int) -> Block:
-    """Each node with its state, role and tasks; those in trouble first where not all fit."""
+    """Lists each node's state, role and tasks; unhealthy nodes come first if not all fit."""
     s = ctx.snapshot
     nodes = sorted(s.nodes.values(), key=_node_order)
     room = max(height - 4, 1)
@@ -106,7 +106,7 @@ def nodes_block(ctx: RenderContext, cells: int, height: int) -> Block:
     max_count = max(counts.values(), default=0)
     name_cells = max(8, min(16, max((width(n.name) for n in s.nodes.values()), default=8)))
     bar = max(0, min(20, cells - name_cells - 33))
-    # Tasks are read whole only while a list needs them: until then the address says more than a blank.
+    # All tasks are loaded only while a list needs them; until then show the address instead.
     last = ("TASKS", 5) if counts else ("ADDRESS", 15)
     head = (("NAME", name_cells), ("STATE", 10), ("ROLE", 8), last)
     rows: list[Line] = [tuple((fit(t, size, "r" if t == "TASKS" else "l") + "  ", "muted") for t, size in head)]
@@ -137,7 +137,7 @@ def _node_order(node: Node) -> tuple[int, str]:
 
 
 def node_counts(nodes: Iterable[Node]) -> str:
-    """``6 take tasks, 1 drained, 1 down``."""
+    """Returns a summary such as ``6 active, 1 drained, 1 down``."""
     states: Counter[str] = Counter()
     for node in nodes:
         states["take tasks" if node.takes_tasks else node_health(node).word] += 1
@@ -146,7 +146,7 @@ def node_counts(nodes: Iterable[Node]) -> str:
 
 
 def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
-    """Services by state, worst first, by name; the healthy ones as many as fit."""
+    """Lists services grouped by state, worst first, with as many names as fit."""
     s = ctx.snapshot
     health = services_health(s, ctx.now)
     groups: dict[str, list[Line]] = {}
@@ -177,7 +177,7 @@ def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
 
 
 def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:
-    """Items one after another, three apart, on at most ``rows`` rows; the last one counts those left out."""
+    """Flows items, three cells apart, into at most ``rows`` rows; the last row counts any overflow."""
     out: list[list[Span]] = [[]]
     used = 0
     for index, item in enumerate(items):

@@ -1,4 +1,4 @@
-"""Attempt of a replica in a rollout: its state, last log lines, an explanation, and the update policy. Pure."""
+"""Details of one replica's attempt in a rollout: state, last log lines, an explanation and the update policy."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[
 
 
 def rollout_command(run: Rollout) -> str:
-    """The docker command that repeats the change where the swarm still knows it; else the one that shows it."""
+    """Returns the docker command that repeats the change if it is still known, otherwise one that shows its tasks."""
     name = run.service.name
     if run.phase.is_rollback and run.sides.manual:
         return command_line("docker service rollback", name)

@@ -1,4 +1,4 @@
-"""A rollout in words: the change, its progress, its failures and how many are allowed. Pure."""
+"""Formats a rollout: the change, its progress, and its failures against the allowed number."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ PHASES: Mapping[Phase, tuple[str, str]] = MappingProxyType(
         Phase.DONE: ("ok", "ok"),
     }
 )
-#: (symbol, tone, word below the gauge) of a step.
+#: (symbol, tone, label below the gauge) of a step.
 STEPS: Mapping[ReplicaStep, tuple[str, str, str]] = MappingProxyType(
     {
         ReplicaStep.DONE: ("check", "ok", "new"),
@@ -43,17 +43,17 @@ STEPS: Mapping[ReplicaStep, tuple[str, str, str]] = MappingProxyType(
         ReplicaStep.AWAITING_ROLLBACK: ("ended", "warn", "tried"),
     }
 )
-#: Cells of one replica in the gauge, with the blank behind it.
+#: Width of one replica in the gauge, including the gap after it.
 SEGMENT = 11
 _LABEL = 12
-#: A service last updated within so many seconds of its creation was not changed since.
+#: A service updated within this many seconds of its creation counts as never changed.
 _CREATION_WINDOW = 5.0
-#: Cells kept for the counts beside the gauge.
+#: Cells reserved for the counts next to the gauge.
 _COUNTS = 44
 
 
 def phase_line(run: Rollout) -> Line:
-    """``◐ updating``; a good end is quiet."""
+    """Formats the phase, such as ``◐ updating``; success is not emphasised."""
     name, tone = PHASES[run.phase]
     return ((sym(name), tone), (f" {run.phase}", "" if tone == "ok" else f"{tone} bold"))
 
@@ -74,7 +74,7 @@ def tag(image: str) -> str:
 
 
 def versions(run: Rollout) -> tuple[str, str]:
-    """Legends for before and after: the tags, or plain words where only settings differ."""
+    """Returns legend labels for before and after: the tags, or generic labels if only settings differ."""
     parts = run.sides
     if not parts.images_differ:
         return ("before", "tried") if parts.is_rollback else ("before", "new")
@@ -84,14 +84,17 @@ def versions(run: Rollout) -> tuple[str, str]:
 
 
 def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = ()) -> Line:
-    """``shop/api:2.8.0 → shop/api:2.8.1``; where no image differs what is known of the change. Within ``cells`` the
-    second image loses what it shares with the first. ``what`` names the settings that differ, where they were read."""
+    """Summarises the change, such as ``shop/api:2.8.0 → shop/api:2.8.1``.
+
+    To fit in ``cells`` the second image is shortened to its tag. ``changed_settings`` names the settings that differ,
+    if known.
+    """
     parts = run.sides
     if not parts.images_differ:
         image = image_line(short_image(parts.image))
         if run.service.update is None:
             created, updated = run.service.created, run.service.updated
-            # The swarm updates a new service once by itself, when it has its addresses.
+            # The swarm updates a new service once itself, after allocating its addresses.
             is_new = created is not None and updated is not None and updated - created < _CREATION_WINDOW
             return spaced(image, ("new service" if is_new else "no update in progress", "muted"))
         return spaced(image, (listing(changed_settings, max_items=3) or "other settings, or forced", "muted"))
@@ -114,7 +117,7 @@ def _bold(image: str) -> Line:
 
 
 def time_line(run: Rollout, ctx: RenderContext, *, short: bool = False) -> Line:
-    """``since 14:31:24, 43 s        about 40 s left``; of one that ended when that was. ``short`` has no clock."""
+    """Formats elapsed and remaining time, or when the rollout ended. ``short`` omits the start time."""
     if run.started is None:
         return ()
     if run.ended is not None:
@@ -169,14 +172,14 @@ def failures_line(run: Rollout) -> Line:
 
 
 def cause(run: Rollout) -> str:
-    """Reason why a rollout stopped or waits, in full; empty while all goes well."""
+    """Returns the full reason why a rollout stopped or is waiting; empty if there is none."""
     if run.phase in (Phase.UPDATING, Phase.STARTING, Phase.ROLLING_BACK):
         return run.convergence.failures[0] if run.convergence.failures else ""
     return "" if run.phase is Phase.DONE else run.convergence.message
 
 
 def head_lines(run: Rollout, ctx: RenderContext, cells: int, changed_settings: Sequence[str] = ()) -> tuple[Line, ...]:
-    """Six rows at the top of the page: always as many, so that nothing below them moves."""
+    """Renders the page's header, always six rows so that the content below does not move."""
     first = spaced(phase_line(run), change_line(run, cells - 50, changed_settings), time_line(run, ctx), gap=6)
     reason = cause(run)
     tone = PHASES[run.phase][1] if not run.phase.in_progress else "err"
@@ -211,7 +214,7 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
 
 
 def lane_label(lane: Replica, run: Rollout, ctx: RenderContext, short: bool = False) -> Line:
-    """``4 ◐ again``: a replica below its part of the gauge."""
+    """Returns a replica's label below its gauge segment: ``4 ◐ retry``."""
     name, tone, label = STEPS[lane.step]
     if lane.step is ReplicaStep.DONE:
         unchanged = lane.current is not None and not run.sides.is_new(lane.current)
@@ -223,7 +226,7 @@ def lane_label(lane: Replica, run: Rollout, ctx: RenderContext, short: bool = Fa
 
 
 def step_counts(run: Rollout) -> Line:
-    """``3 done   1 again   4 waits``: where the replicas have no room each."""
+    """Counts replicas per step, for when there is no room to show each one."""
     if not run.tasks_listed:
         return ()
     counts: dict[ReplicaStep, int] = {}
@@ -250,7 +253,7 @@ def compact_lines(
         first = (*fit(first, cells - line_width(when)), *when)
     bar = gauge(run.done, max(1, run.desired), 12, "ok" if run.done else "")
     second = spaced(line(bar, " ", counts_line(run, short=True)), failures_line(run))
-    # While it goes on the errors stand with their replicas, below.
+    # While the rollout runs, errors are shown with their replicas below.
     third: Line = ((reason, PHASES[run.phase][1]),) if reason and not run.phase.in_progress else ()
     if not third:
         labels = spaced(*(lane_label(lane, run, ctx) for lane in run.replicas), gap=2)

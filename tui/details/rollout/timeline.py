@@ -1,4 +1,4 @@
-"""Timeline of the replicas, a row each, with a scale that stays in place. Pure."""
+"""Renders a rollout's timeline, one row per replica, on a stable time scale."""
 
 from __future__ import annotations
 
@@ -15,32 +15,32 @@ from tui.text.ago import clock
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, Span, line
 
-#: Cells of a mark on the scale.
+#: Cells per tick on the scale.
 MARK = 12
-#: Seconds between two marks.
+#: Possible seconds per tick.
 UNITS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, 86_400, 604_800)
-#: Room that is kept to the right of the present.
+#: Cells reserved to the right of the current time.
 _AHEAD = 6
 _TONES = {IntervalKind.BEFORE: "muted", IntervalKind.STARTING: "chg", IntervalKind.NEW: "ok"}
 
 
 class Scale:
-    """Cells for times: ``unit`` seconds a mark, from ``start`` on."""
+    """Maps times to columns: ``unit`` seconds per tick, beginning at ``start``."""
 
     def __init__(self, begin: float, end: float, cells: int) -> None:
         self.cells = max(MARK, cells)
         room = max(1, self.cells - MARK - _AHEAD)
         length = max(1.0, end - begin)
         self.unit = next((unit for unit in UNITS if length / unit * MARK <= room), UNITS[-1])
-        # A whole mark of what was before stands at the left.
+        # Leave some time before the rollout visible on the left.
         self.start = (begin // self.unit - (1 if begin % self.unit < self.unit / 2 else 0)) * self.unit
 
     def cell(self, when: float) -> int:
-        """Column of a time; may lie outside."""
+        """Returns the column of a time, which may be out of range."""
         return int((when - self.start) / self.unit * MARK)
 
     def head(self, now: float) -> Line:
-        """``14:31:20       :30            :40``: a full time at the first mark and at each new minute."""
+        """Renders the tick labels, in full at the first tick and at each new minute: ``14:31:20       :30``."""
         out, previous = "", ""
         for at in range(0, self.cells - 8, MARK):
             when = self.start + at / MARK * self.unit
@@ -52,7 +52,7 @@ class Scale:
 
 
 def format_unit(scale: Scale) -> str:
-    """``10 s per mark``."""
+    """Returns ``10 s per tick``."""
     unit = scale.unit
     if unit < 60:
         return f"{unit} s per mark"
@@ -62,8 +62,10 @@ def format_unit(scale: Scale) -> str:
 def timeline(
     run: Rollout, ctx: RenderContext, cells: int, height: int, cursor: tuple[int, str] | None = None
 ) -> tuple[tuple[Line, ...], str]:
-    """Rows of the timeline within ``height``, and what a mark is. ``cursor`` is the slot and node that must be among
-    those shown."""
+    """Returns the timeline's rows within ``height``, and its unit label.
+
+    ``cursor`` is the slot and node that must be visible.
+    """
     if not run.replicas or height < 3 or cells < 40:
         return (), ""
     label = 9 if all(lane.slot for lane in run.replicas) else 14

@@ -1,4 +1,4 @@
-"""``docker run`` as a form that is filled in with the settings of a container."""
+"""The ``docker run`` form, prefilled from an existing container."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from tui.forms.values import values_of
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads the settings of a container, without those that its image has anyway."""
+    """Reads a container's settings, omitting its image's defaults."""
     container = cluster.snapshot.containers.get(scope[-1].id) if scope else None
     if container is None:
         return Gathered(problem="The container is gone.")
-    equivalent = await read_equivalent(cluster, container.key, addresses=False)  # the original holds them
+    equivalent = await read_equivalent(cluster, container.key, addresses=False)  # the original still uses its addresses
     values = values_of(run.SPEC, equivalent.request)
     values.pop("name", None)
     node = cluster.snapshot.nodes.get(container.node_id)

@@ -1,4 +1,4 @@
-"""What the form of ``docker run`` says of its values: the nodes that can take it, ports, names, the right column."""
+"""Hints for the ``docker run`` form: eligible nodes, ports, names and the side panel."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _RESTART = (
 
 
 def node_id(view: FormView) -> str:
-    """Finds the node that runs it; empty for the connected one."""
+    """Returns the ID of the chosen node; empty for the connected one."""
     node = find_node(view.ctx.snapshot, view.text("node")) if view.text("node") else None
     return node.id if node is not None else ""
 
@@ -44,14 +44,14 @@ def _node(view: FormView) -> Node | None:
 
 
 def _nodes(view: FormView) -> dict[str, str]:
-    """Returns why each node cannot run it, by ID; empty where it can. This node comes first."""
+    """Returns by node ID why the node cannot run the container; empty if it can. The local node comes first."""
     snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
     return {node.id: skip_reason(node, snapshot) for node in nodes}
 
 
 def _image(view: FormView, id: str) -> str:
-    """``has the image``, ``pulls the image``; empty while that is not known."""
+    """Returns whether a node has the image or must pull it; empty while unknown."""
     if not view.is_valid("IMAGE"):
         return ""
     have, checked = nodes_with_image(view)
@@ -66,7 +66,7 @@ def _ports_taken(view: FormView, id: str) -> list[int]:
 
 
 def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Nodes that can run it, with image, ports and memory; those that have the image and free ports first."""
+    """Suggests eligible nodes with image, port and memory status; those with the image and free ports come first."""
     nodes = view.ctx.snapshot.nodes
     ranked = []
     for id, why in _nodes(view).items():
@@ -96,7 +96,7 @@ def node_below(view: FormView) -> Line | None:
 
 
 def node_offer(view: FormView) -> FieldOffer | None:
-    """Offers a node on which the ports are free."""
+    """Suggests a node on which the ports are free."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
     free = next((one.text for one in node_list(view, "") if "taken" not in one.detail), "")
@@ -104,7 +104,7 @@ def node_offer(view: FormView) -> FieldOffer | None:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Errors about the node."""
+    """Returns errors about the chosen node."""
     text = view.text("node")
     if not text:
         return ()
@@ -134,7 +134,7 @@ def _usable(view: FormView) -> list[Network]:
 
 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Networks that the container can be on, and those that every engine has."""
+    """Suggests the networks that the container can join, plus ``host`` and ``none``."""
     options = [
         Candidate(
             n.name, "  ".join(filter(None, (n.driver, ", ".join(n.subnets), describe_capacity(n, view.snapshot))))
@@ -146,7 +146,7 @@ def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def _networks(view: FormView) -> list[Network]:
-    """The networks that it will be on, without the default ones."""
+    """Returns the chosen networks, excluding the default ones."""
     request = view.request
     names = []
     if isinstance(request, ContainerCreate):
@@ -165,7 +165,7 @@ def network_verdict(view: FormView) -> Line | None:
 
 
 def publish_verdict(view: FormView) -> Line | None:
-    """Shows on which node the ports answer."""
+    """Shows the node on which the ports are published."""
     if not view.is_valid("publish"):
         return None
     node = _node(view)
@@ -173,7 +173,7 @@ def publish_verdict(view: FormView) -> Line | None:
 
 
 def publish_offer(view: FormView) -> FieldOffer | None:
-    """Offers the next free port in place of the first taken one."""
+    """Suggests the next free port for the first one in use."""
     texts, published = list(view.list("publish")), relations(view.snapshot).ports
     for port in _ports_taken(view, view.snapshot.node_id):
         free = next_free_port(port + 1, "tcp", published)
@@ -185,13 +185,13 @@ def publish_offer(view: FormView) -> FieldOffer | None:
 
 
 def volume_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Volumes of the node; a path inside has to follow."""
+    """Suggests the node's volumes; a container path must follow."""
     names = (v.name for v in view.snapshot.volumes.values() if v.node_id in ("", view.snapshot.node_id))
     return tuple(Candidate(f"{name}:", "volume", more=True) for name in sorted(names) if typed.lower() in name.lower())
 
 
 def restart_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """The policies."""
+    """Suggests restart policies."""
     return tuple(Candidate(text, about) for text, about in _RESTART if typed in text)
 
 
@@ -208,15 +208,15 @@ def memory_verdict(view: FormView) -> Line | None:
 
 
 def command_verdict(view: FormView) -> Line | None:
-    """Says what runs without one."""
+    """Shows what runs if the field is empty."""
     return None if view.text("COMMAND") else quiet("the image's own")
 
 
-# The right column
+# Side panel
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows where it runs, whom it can talk to, and at which addresses it is reached."""
+    """Shows where the container runs, what it can reach, and its addresses."""
     node = _node(view)
     where = node.name if node is not None else "this engine"
     rows: list[Line] = [heading("Where it runs", quiet(where), cells)]

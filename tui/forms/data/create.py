@@ -1,4 +1,4 @@
-"""``docker config create`` and ``docker secret create`` as forms: the content is typed, or that of a file."""
+"""``docker config create`` and ``docker secret create`` as forms; the content is typed or read from a file."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Gathered,
 from tui.text.ago import plural, size
 from tui.text.span import BLANK, Line, line
 
-#: Texts beside the fields.
+#: Side panel text.
 _ABOUT = {
     "config": (
         "Services get it as a file, by default /NAME.",
@@ -37,12 +37,12 @@ _ABOUT = {
 
 
 def noun_of(view: FormView) -> str:
-    """``config`` or ``secret``."""
+    """Returns ``config`` or ``secret``."""
     return view.spec.verb.words[0]
 
 
 def _to_flags(values: Values) -> Values:
-    """Without a file or driver, the content is standard input."""
+    """Uses standard input as the content if neither a file nor a driver is given."""
     return values if values.get("FILE") or values.get("driver") else {**values, "FILE": ("-",)}
 
 
@@ -61,7 +61,7 @@ def _locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Says where the content is missing, given twice, or a secret that was left out of a draft."""
+    """Reports content that is missing, given twice, or a secret omitted from a draft."""
     text, file = view.text("text"), view.text("FILE")
     if text and file:
         return (error("The content is given twice.", "text", "empty this field, or that of the file"),)
@@ -73,7 +73,7 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def _check_file(request: DataCreate, environment: CommandEnvironment) -> None:
-    """Reads the file: is it there, and small enough?"""
+    """Reads the file to check that it exists and is small enough."""
     if request.content or request.file not in ("", "-"):
         content_of(request, environment)
 
@@ -131,7 +131,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
 
 
 def values_of_stored(inspected: Json) -> tuple[str, dict[str, tuple[str, ...]]]:
-    """(name, field values) of a config or secret as the engine tells it. A secret comes without its content."""
+    """Returns (name, field values) from the inspect response of a config or secret. A secret has no content."""
     labels = nested(inspected, "Spec", "Labels") or {}
     values = {
         "text": (config_content(inspected).decode("utf-8", "surrogateescape"),),

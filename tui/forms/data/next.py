@@ -1,4 +1,4 @@
-"""The next version of a config or secret as a form: it is made of the text, and the services move over to it."""
+"""Form that creates the next version of a config or secret and updates its services to use it."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ from tui.text.ago import plural
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
 
-#: Changed lines listed at most.
+#: Maximum number of changed lines shown.
 _MAX_DIFF_LINES = 8
 _SERVICES = Flag("service", types.STRING, "Services that move over to it", Section.BASIC, repeatable=True)
 
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """A config or secret as it is, and the services that use it."""
+    """The current config or secret, and the services that use it."""
 
     name: str
     stack: str
@@ -73,7 +73,7 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """The new version, then the update of each service."""
+    """Builds the request that creates the new version and then updates each service."""
     if view.original is None:
         return (FlagError("It is still being read."),)
     stored, noun, before = _stored(view), noun_of(view), view.original.values
@@ -133,7 +133,7 @@ def _difference(view: FormView, cells: int) -> list[Line]:
     """Lists the lines that differ."""
     assert view.original is not None
     old, new = (values.get("text", ("",))[0].splitlines() for values in (view.original.values, view.values))
-    # Both ends that are equal are left out first: comparing all of a long text takes too long for each key.
+    # Strip the common prefix and suffix first: diffing a whole long text on every keystroke is too slow.
     head = _common_prefix(old, new)
     tail = _common_prefix(old[head:][::-1], new[head:][::-1])
     old, new = old[head : len(old) - tail], new[head : len(new) - tail]
@@ -148,13 +148,13 @@ def _difference(view: FormView, cells: int) -> list[Line]:
 
 
 def _common_prefix(old: Sequence[str], new: Sequence[str]) -> int:
-    """Counts the lines at the beginning that are equal."""
+    """Counts the leading lines that are equal."""
     pairs = enumerate(zip(old, new, strict=False))
     return next((at for at, (one, other) in pairs if one != other), min(len(old), len(new)))
 
 
 def _remove_old(view: FormView) -> Request | None:
-    """Removes the old version, if no service has stayed on it."""
+    """Returns the request that removes the old version, if no service still uses it."""
     stored = _stored(view)
     remove = ConfigRemove if noun_of(view) == "config" else SecretRemove
     return remove(names=(stored.name,)) if set(stored.by_service) <= set(view.list("service")) else None

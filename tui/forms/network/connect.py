@@ -1,5 +1,4 @@
-"""``docker network connect`` as a form: a box over the list (``tui.screens.change.network_connect``), or a page for a
-pasted line."""
+"""``docker network connect`` as a form: a dialog over the list, or a page for a pasted command."""
 
 from __future__ import annotations
 
@@ -69,7 +68,7 @@ def _why_not(network: Network, container: Container | None, snapshot: Snapshot) 
 
 
 def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Networks that the container can be connected to."""
+    """Suggests networks that the container can be connected to."""
     networks, _ = joinable(container_of(view), view.snapshot)
     needle = typed.lower()
     return tuple(
@@ -82,7 +81,7 @@ def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def container_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Containers of all asked nodes that can be connected to the network, standalone ones first."""
+    """Suggests containers on all listed nodes that can be connected to the network, standalone ones first."""
     network, snapshot = network_of(view), view.snapshot
     containers = []
     for container in snapshot.containers.values():
@@ -215,7 +214,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def seen_from_node(view: FormView) -> Snapshot:
-    """Returns the surveyed networks as the engine of the container's node sees them."""
+    """Returns the surveyed networks as seen by the engine of the container's node."""
     extra = view.gathered.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot
     container = find_container(snapshot, view.text("CONTAINER")) if view.text("CONTAINER") else None
@@ -223,7 +222,7 @@ def seen_from_node(view: FormView) -> Snapshot:
 
 
 def node_of(view: FormView) -> str:
-    """Finds the node of the container, whose engine gets the request."""
+    """Returns the container's node, whose engine receives the request."""
     container = container_of(view)
     return container.node_id if container is not None else ""
 
@@ -286,7 +285,7 @@ SPEC = FormSpec(
 
 
 def spec_for(kind: Kind, why_fixed: str) -> FormSpec:
-    """Makes the form for one container or network, whose field cannot be changed."""
+    """Builds the form for one container or network, whose field is read-only."""
     names = ("CONTAINER", "NETWORK") if kind is Kind.CONTAINER else ("NETWORK", "CONTAINER")
     return replace(
         SPEC,

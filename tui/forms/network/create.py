@@ -75,7 +75,7 @@ FIELDS = MappingProxyType(
 
 
 def to_flags(values: Values) -> Values:
-    """Writes the extra fields into ``opt``, whose own entries win."""
+    """Writes the extra fields into ``opt``; entries typed in ``opt`` take precedence."""
     extra = [f"{KEYS[name]}={values[name][0]}" for name in ("mtu", "parent") if values.get(name)]
     if values.get("encrypted") == ("true",):
         extra.insert(0, ENCRYPTED)
@@ -112,7 +112,7 @@ def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Routes and interfaces of all nodes that can be asked."""
+    """Reads the routes and interfaces of all reachable nodes."""
     routes = await cluster.routes.fetch()
     machine = routes.machine(cluster.snapshot.node_id)
     addresses = (

@@ -1,4 +1,4 @@
-"""Verdicts, offers, suggestions and the right column of a new network, from the state of the cluster."""
+"""Hints, suggestions and the side panel for the network create form, based on cluster state."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tui.text.ago import number
 from tui.text.fit import cut_line, wrap_line
 from tui.text.span import BLANK, Line, line
 
-#: Subnets compared at most.
+#: Maximum number of subnets shown.
 _MAX_SUBNETS = 13
 #: Overhead of each packet in bytes: VXLAN, and ESP on top of it.
 VXLAN_BYTES, ESP_BYTES = 50, 30
@@ -36,12 +36,12 @@ def driver(view: FormView) -> str:
 
 
 def is_overlay(view: FormView) -> bool:
-    """Tells if it is an overlay: its subnets come from the address pools of the swarm."""
+    """Returns whether it is an overlay, whose subnets come from the swarm's address pools."""
     return driver(view) == "overlay"
 
 
 def known_routes(view: FormView) -> KnownRoutes:
-    """Routes and interfaces, and the nodes that were not asked."""
+    """Returns the gathered routes and interfaces, and the nodes that were not checked."""
     extra = view.gathered.extra
     return extra if isinstance(extra, KnownRoutes) else KnownRoutes()
 
@@ -155,11 +155,11 @@ def subnet_verdict(view: FormView) -> Line | None:
     if any(f.severity is Severity.WARNING for f in view.errors("subnet")):
         return None
     size = size_of(texts[0]) if len(texts) == 1 else plural(len(texts), "subnet")
-    return good(size) if view.gathered.extra else quiet(size)  # no approval before the routes are read
+    return good(size) if view.gathered.extra else quiet(size)  # no check mark until the routes are read
 
 
 def subnet_offer(view: FormView) -> FieldOffer | None:
-    """Offers the next free subnet in place of none or a taken one."""
+    """Suggests the next free subnet if the field is empty or the subnet is in use."""
     texts = view.list("subnet")
     if texts and not any(f.severity > Severity.NOTE for f in view.errors("subnet")):
         return None
@@ -225,7 +225,7 @@ def _underlay_mtu(view: FormView) -> tuple[int, str, str]:
 
 
 def _overhead(view: FormView) -> int:
-    """Returns the driver's overhead of each packet in bytes."""
+    """Returns the driver's per-packet overhead in bytes."""
     if not is_overlay(view):
         return 0
     return VXLAN_BYTES + (ESP_BYTES if view.text("encrypted") == "true" else 0)
@@ -322,7 +322,7 @@ def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
 
 
 def subnet_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Lists free subnets that match the typed text; the next of the pools for an empty one."""
+    """Suggests free subnets that match the typed text; the next ones in the pools if it is empty."""
     subnet = subnets.read(typed)
     free = [*free_subnets(view)]
     if subnet is not None and subnet.prefixlen:
@@ -334,7 +334,7 @@ def subnet_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def _with_prefix(view: FormView, typed: str) -> Iterator[str]:
-    """Finds free subnets that begin with the typed bytes: ``10.42.0.0/24`` for ``10.42.``."""
+    """Yields free subnets that start with the typed octets: ``10.42.0.0/24`` for ``10.42.``."""
     parts = [p for p in typed.partition("/")[0].split(".") if p]
     if not 1 <= len(parts) <= 3 or any(not p.isdecimal() or int(p) > 255 for p in parts):
         return
@@ -369,7 +369,7 @@ def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def option_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Options of the driver; behind ``=`` the values of one."""
+    """Suggests the driver's options, or an option's values after ``=``."""
     key, equals, _ = typed.partition("=")
     for option in options_of(driver(view)):
         if equals and option.key == key:
@@ -384,7 +384,7 @@ def option_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def config_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Networks that are only a configuration."""
+    """Suggests config-only networks."""
     configs: dict[str, list[str]] = {}
     for network in view.snapshot.networks.values():
         if network.config_only and typed in network.name:
@@ -393,14 +393,14 @@ def config_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows the right column: subnets in use, address pools, capacity; or the drivers."""
+    """Draws the side panel: subnets in use, address pools and capacity, or the drivers."""
     if view.focused == "driver":
         return [*_drivers(view, cells), BLANK, *_pool(view, cells)]
     return [*_overlaps(view, cells), BLANK, *_pool(view, cells), BLANK, *_capacity(view, cells)]
 
 
 def _overlaps(view: FormView, cells: int) -> list[Line]:
-    """Shows the last valid subnet against networks, routes and interfaces of all nodes."""
+    """Compares the last valid subnet with the networks, routes and interfaces of all nodes."""
     chosen = next((s for s in map(subnets.read, reversed(view.list("subnet"))) if s is not None), None)
     title = f"{chosen} against those in use" if chosen is not None else "Subnets in use"
     rows: list[Line] = [((title, "strong bold"),)]

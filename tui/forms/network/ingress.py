@@ -1,4 +1,4 @@
-"""A new ingress network as a form that begins with the settings of the present one."""
+"""Form that replaces the ingress network, prefilled with its current settings."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tui.forms.network import create
 from tui.forms.spec import FormView, Gathered, TargetEngine, Values
 from tui.forms.values import values_of
 
-#: Without these it would be no ingress network.
+#: Fixed values that make it an ingress network.
 _INGRESS_VALUES = {"driver": ("overlay",), "ingress": ("true",)}
 _HIDDEN = frozenset({"driver", "ingress", "attachable", "internal", "scope", "config-only", "config-from"})
 _EXTRA = tuple(flag for flag in create.EXTRA if flag.name in ("encrypted", "mtu"))
@@ -28,20 +28,20 @@ def _to_flags(values: Values) -> Values:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """The present settings, and the routes of all nodes."""
+    """Reads the current settings and the routes of all nodes."""
     snapshot = cluster.snapshot
     old, names = ingress_of(snapshot), [service.name for service in publishers(snapshot)]
     request = recreate_request(old) if old is not None else NetworkCreate(name="ingress")
     values = {name: texts for name, texts in values_of(SPEC, request).items() if name not in SPEC.hidden}
     first = [str(subnet[1]) for subnet in map(read, values.get("subnet", ())) if subnet is not None]
     if list(values.get("gateway", ())) == first:
-        del values["gateway"]  # so it follows another subnet
+        del values["gateway"]  # so that it follows a changed subnet
     note = f"Restarted twice, and without published ports meanwhile: {listing(names, 8)}." if names else ""
     return altered(await create.gather(cluster, scope), values=values, note=note)
 
 
 def _without_old(view: FormView) -> Snapshot:
-    """The cluster as it is once the present one is removed."""
+    """Returns the snapshot as it would be without the current ingress network."""
     snapshot = view.ctx.snapshot
     old = ingress_of(snapshot)
     return after_remove(NetworkRemove(names=(old.id,)), snapshot) if old is not None else snapshot

@@ -1,4 +1,4 @@
-"""A macvlan or ipvlan for the swarm as a form, with a field for each node."""
+"""Form for a swarm-wide macvlan or ipvlan, with one field per node."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tui.forms.network import create, facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, TargetEngine, Values
 from tui.text.span import BLANK, Line
 
-#: Begin of the names of the nodes' fields, and what leaves a node out.
+#: Prefix of the per-node field names, and the value that excludes a node.
 _NODE_PREFIX, _EXCLUDE = "on-", "none"
 _EXTRA = (
     Flag("kind", types.STRING, "Driver", Section.BASIC, default="macvlan", choices=("macvlan", "ipvlan")),
@@ -38,7 +38,7 @@ _EXTRA = (
 
 @dataclass(frozen=True, slots=True)
 class _NodeRow:
-    """A node in the form: its part, and what is wrong with it."""
+    """A node's field with its address range and error."""
 
     field: str
     share: NodeAllocation | None
@@ -46,7 +46,7 @@ class _NodeRow:
 
 
 def _subnet(view: FormView) -> Subnet | None:
-    """The subnet typed, else that of this node's own network."""
+    """Returns the typed subnet, or else that of this node's LAN."""
     texts = view.list("subnet")
     if texts or view.text("vlan"):
         return subnets.read(texts[0]) if texts else None
@@ -91,7 +91,7 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
 
 
 def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
-    """The part of a node: what is typed, else its interface in the subnet and the next range."""
+    """Returns a node's share: as typed, or else its interface in the subnet and the next range."""
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
     machine = seen.machine(node.id) if node is not None else None
@@ -115,7 +115,7 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
 
 
 def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: NodeRoutes | None) -> Diagnostic | None:
-    """An interface that is not there, or that another network has: it takes one of them."""
+    """Reports a parent interface that is missing or already used; each supports only one such network."""
     names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
     if names and share.parent not in names and share.parent.partition(".")[0] not in names:
         return error(f"{share.node} has no interface {share.parent}.", field, listing(names, 4))
@@ -163,7 +163,7 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Nothing while a node's part is wrong: its field says why."""
+    """Builds the change; empty while no node has a valid range, since the fields show why."""
     shares, subnet = [row.share for row in _rows(view) if row.share is not None and row.problem is None], _subnet(view)
     if not isinstance(request, NetworkCreate) or subnet is None or all(share.skip_reason for share in shares):
         return ()
@@ -174,7 +174,7 @@ def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    # Gateway and range are judged here: their subnet may be the one taken where none is typed.
+    # Gateway and range are validated here, because their subnet may be the default rather than a typed one.
     local_fields = {
         "gateway",
         "ip-range",
@@ -192,7 +192,7 @@ def _node_verdict(field: str, view: FormView) -> Line | None:
 
 
 def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[FormView], Line | None]:
-    """Shows what is taken while a field is empty."""
+    """Returns a verdict that shows the default while a field is empty."""
 
     def verdict(view: FormView) -> Line | None:
         default = None if view.list(name) else value(view)
@@ -202,7 +202,7 @@ def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[F
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
-    """The plan as it stands."""
+    """Draws the current plan."""
     change = _build(view, view.request) if view.request is not None else ()
     rows: list[Line] = [heading("Plan", quiet("nothing has been done yet"), cells)]
     if not isinstance(change, Together):

@@ -1,4 +1,4 @@
-"""``docker service update`` as a form that begins with the stored spec, and a copy of a service as a new one."""
+"""Forms that edit a service (``docker service update``, prefilled from its spec) or duplicate it."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from tui.text.span import Line, line
 
 #: Width of an image in the list of changes.
 _IMAGE = 28
-#: Changes listed at most.
+#: Maximum number of changes listed.
 _MAX_CHANGES = 9
 _TIMES = {"Delay", "Monitor", "Interval", "Timeout", "StartPeriod", "StopGracePeriod", "Window", "StartInterval"}
 _EFFECTS = {
@@ -82,7 +82,7 @@ def _stored(view: FormView) -> StoredService | None:
 
 
 def _update(view: FormView, desired: Request) -> Request | tuple[FlagError, ...]:
-    """Makes the ``service update`` from the stored spec to the fields' values."""
+    """Builds the ``service update`` that turns the stored spec into the fields' values."""
     stored = _stored(view)
     if stored is None or not isinstance(desired, ServiceCreate):
         return (FlagError("The service is still being read."),)
@@ -93,7 +93,7 @@ def _update(view: FormView, desired: Request) -> Request | tuple[FlagError, ...]
 
 
 def specs(view: FormView, desired: Request) -> tuple[Spec, Spec] | None:
-    """Returns (spec before, spec after), networks by ID where known; ``None`` while values cannot be read."""
+    """Returns (spec before, spec after), with networks by ID where known; ``None`` while values are invalid."""
     stored = _stored(view)
     update = _update(view, desired)
     if stored is None or not isinstance(update, ServiceUpdate):
@@ -158,7 +158,7 @@ def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
 
 
 def side(view: FormView, cells: int) -> list[Line]:
-    """Shows the right column: changes and restarts; before any change, that of a new service."""
+    """Draws the side panel: changes and restarts, or the create form's panel while nothing has changed."""
     diffs = changed(view)
     if not diffs:
         return [heading("Changes", quiet("nothing yet"), cells), (), *facts.side(view, cells)]
@@ -186,7 +186,7 @@ def _difference(change: FieldChange, what: str, cells: int) -> list[Line]:
 
 
 def _shown(change: FieldChange) -> tuple[str, str]:
-    """Writes both values in readable units, without secrets."""
+    """Formats both values in readable units, without secrets."""
     path = change.path
     values = (change.before, change.after)
     last = path[-1] if path else ""
@@ -209,7 +209,7 @@ def _shown(change: FieldChange) -> tuple[str, str]:
 
 
 def _mount(mount: Any) -> str:
-    """Writes ``volume data``."""
+    """Formats a mount as ``volume data``."""
     return " ".join(filter(None, (str(mount.get("Type", "")), str(mount.get("Source", "")))))
 
 
@@ -219,7 +219,7 @@ def _pair(values: tuple[Any, Any], show: Callable[[Any], str]) -> tuple[str, str
 
 
 def _change_label(change: FieldChange, names: dict[str, str]) -> str:
-    """Writes ``secret db_password``, not ``secret db_password db_password``."""
+    """Labels a change without repetition: ``secret db_password``, not ``secret db_password db_password``."""
     noun, _, rest = change.label(names).partition(" ")
     first, _, second = rest.partition(" ")
     return f"{noun} {first}" if second == first else change.label(names)
@@ -250,7 +250,7 @@ def _tasks(view: FormView) -> int:
 
 
 def _rollout(view: FormView, diffs: Sequence[FieldChange], cells: int) -> list[Line]:
-    """Shows the update policy in words."""
+    """Describes the update policy."""
     if strongest_effect(diffs) is not Effect.RESTARTS:
         return []
     after = facts.service(view)
@@ -299,7 +299,7 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 
 def original_of(stored: StoredService) -> Original:
-    """Makes the beginning of an edit."""
+    """Builds the initial state of an edit."""
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     note = (
         "Everything that you do not change stays as it is, including settings without a field here.\n"

@@ -1,4 +1,4 @@
-"""Placement, addresses and errors of a service that is being filled in, from the state of the cluster."""
+"""Placement, addresses and errors for the service form, based on cluster state."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from tui.text.span import Line, line
 
 
 def edited_id(view: FormView) -> str:
-    """Returns the ID of the edited service; empty in a new one."""
+    """Returns the ID of the edited service; empty in a create form."""
     return str(getattr(view.original.base, "id", "")) if view.original is not None else ""
 
 
 def candidate(view: FormView) -> CheckedService | None:
-    """Makes the service of the present values; ``None`` where they make none."""
+    """Builds a service from the current values; ``None`` if they are invalid."""
 
     def make() -> CheckedService | None:
         request = view.request
@@ -62,7 +62,7 @@ def placement_of(view: FormView) -> Placement | None:
 
 
 def service(view: FormView) -> Service | None:
-    """Makes the service of the present values in the domain model."""
+    """Returns the model ``Service`` for the current values."""
     checked = candidate(view)
     return checked.service if checked is not None else None
 
@@ -108,7 +108,7 @@ def nodes_with_image(view: FormView) -> tuple[set[str], set[str]]:
 
 
 def _full(reference: str) -> str:
-    """Completes a reference by its tag, without its digest."""
+    """Normalizes an image reference: default tag added, digest removed."""
     name, at, digest = reference.partition("@")
     name = name.removeprefix("docker.io/").removeprefix("library/")
     if ":" not in name.rpartition("/")[2]:
@@ -202,7 +202,7 @@ def _ports(text: str) -> list[dict[str, Any]]:
 
 
 def publish_offer(view: FormView) -> FieldOffer | None:
-    """Offers the next free port in place of the first taken one."""
+    """Suggests the next free port for the first one in use."""
     service_id = edited_id(view)
     others = [p for p in relations(view.snapshot).ports if not service_id or p.service_id != service_id]
     texts = list(view.list("publish"))
@@ -289,7 +289,7 @@ def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Errors about missing secrets and configs."""
+    """Returns errors for missing secrets and configs."""
     return [*_references(view, "secret", Kind.SECRET), *_references(view, "config", Kind.CONFIG)]
 
 
@@ -309,7 +309,7 @@ def _references(view: FormView, name: str, kind: Kind) -> Iterator[Diagnostic]:
 
 
 def side(view: FormView, cells: int) -> list[Line]:
-    """Shows the right column: nodes, addresses, reachable services."""
+    """Draws the side panel: nodes, addresses and reachable services."""
     rows: list[Line] = []
     where = placement_of(view)
     if where is not None:

@@ -1,4 +1,4 @@
-"""Verdicts, offers, suggestions and the right column of a new swarm, from the machine's interfaces and ports."""
+"""Hints, suggestions and the side panel for ``swarm init``, based on the machine's interfaces and ports."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from tui.text.ago import number
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 
-#: Containers listed at most.
+#: Maximum number of containers listed.
 _MAX_CONTAINERS = 6
 _LIVE_RESTORE_OFF = 'take "live-restore" out of /etc/docker/daemon.json, then systemctl reload docker'
-#: Ranges in which a pool apart from the machine's networks is looked for, with its prefix length.
+#: Ranges searched for a pool that avoids the machine's networks, each with the pool's prefix length.
 POOLS = (("10.0.0.0/8", 12), ("172.16.0.0/12", 14), ("192.168.0.0/16", 18))
 
 
@@ -42,7 +42,7 @@ def machine(view: FormView) -> MachineNetwork:
 
 
 def address_at(view: FormView, name: str) -> Address | None:
-    """Finds the machine's address that a field names, also by its interface."""
+    """Returns the machine's address that a field names, by IP or by interface."""
     host = _host(view.text(name))
     return next((one for one in machine(view).addresses if host in (one.text, one.interface)), None)
 
@@ -133,7 +133,7 @@ def data_verdict(view: FormView) -> Line | None:
 
 
 def port_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ 2377 is free``."""
+    """Shows whether the data path port is free."""
     text = view.text("data-path-port")
     port = int(text) if text.isdecimal() and text != "0" else 4789
     facts = machine(view).facts
@@ -189,7 +189,7 @@ def pool_verdict(view: FormView) -> Line | None:
 
 
 def pool_offer(view: FormView) -> FieldOffer | None:
-    """Offers a free pool in place of an overlapping one."""
+    """Suggests a free pool instead of an overlapping one."""
     free = free_pools(view)
     return FieldOffer(free[0], (free[0],)) if overlapped(view) and free else None
 
@@ -233,7 +233,7 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows the right column: the machine, the effects, the next steps."""
+    """Draws the side panel: the machine, the effects and the next steps."""
     return [
         *_machine(view, cells),
         BLANK,

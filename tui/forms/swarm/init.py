@@ -1,4 +1,4 @@
-"""``docker swarm init`` as a form: addresses from the real interfaces, pools against the networks of the machine."""
+"""``docker swarm init`` as a form: suggests addresses from the machine's interfaces and checks pools for overlaps."""
 
 from __future__ import annotations
 
@@ -82,11 +82,11 @@ _OUTSIDE = "192.0.2.1"
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Interfaces, routes and ports of the engine's machine."""
+    """Reads the interfaces, routes and ports of the engine's machine."""
     routes = await cluster.routes.fetch(force=True)
     node_id = cluster.snapshot.node_id
     host_facts = await _facts(cluster)
-    # Of several addresses on the uplink, the kernel's source address comes first.
+    # If the uplink has several addresses, the kernel's source address comes first.
     uplink = host_facts.uplink if host_facts is not None else ""
     addresses = tuple(
         sorted(addresses_of(routes.machine(node_id)), key=lambda one: one.text != uplink or one.local_only)
@@ -101,7 +101,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 
 async def _facts(cluster: Cluster) -> Facts | None:
-    """Facts about the machine; ``None`` where no commands can be run there."""
+    """Returns facts about the machine; ``None`` if commands cannot be run there."""
     if cluster.nodes is None:
         return None
     try:

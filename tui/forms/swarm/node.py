@@ -59,7 +59,7 @@ def labels(values: Values) -> dict[str, str]:
 
 
 def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Makes the ``node update`` of the changes."""
+    """Builds the ``node update`` for the changed fields."""
     node = node_of(view)
     if node is None or view.original is None:
         return (FlagError("The node is still being read."),)
@@ -76,12 +76,12 @@ def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    """Turns the labels into ``--label-add``, for the checks of each."""
+    """Turns the labels into ``--label-add``, so that each is validated."""
     return {**{name: texts for name, texts in values.items() if name != "label"}, "label-add": values.get("label", ())}
 
 
 def _label_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Labels of other nodes and of constraints."""
+    """Suggests labels from other nodes and from service constraints."""
     sources: dict[str, str] = {}
     for node in view.snapshot.nodes.values():
         for key, value in node.labels.items():
@@ -127,7 +127,7 @@ def _fits(constraints: Sequence[str], node: Node, node_labels: dict[str, str]) -
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows the right column: effects on tasks and managers."""
+    """Draws the side panel: effects on tasks and managers."""
     node = node_of(view)
     if node is None:
         return [quiet("reading the node")]

@@ -1,4 +1,4 @@
-"""``docker swarm update`` as a form that begins with the present settings and sends only changes."""
+"""``docker swarm update`` as a form, prefilled with the current settings; sends only changes."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def saved_of(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads the present settings."""
+    """Reads the current settings."""
     swarm = as_object(await cluster.engine.call("GET", "/swarm"))
     spec = swarm.get("Spec")
     if not isinstance(spec, dict):
@@ -64,7 +64,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 
 def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Makes the ``swarm update`` of the changed settings."""
+    """Builds the ``swarm update`` for the changed settings."""
     original = view.original
     if original is None:
         return (FlagError("The settings are still being read."),)
@@ -102,7 +102,7 @@ def _done(view: FormView, outcome: Outcome) -> Location:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows the right column: fixed settings and effects."""
+    """Draws the side panel: fixed settings and effects."""
     swarm, nodes = view.snapshot.swarm, view.snapshot.nodes
     out: list[Line] = [heading("This swarm", quiet(plural(len(nodes), "node")), cells)]
     if swarm is not None:

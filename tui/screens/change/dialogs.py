@@ -1,4 +1,4 @@
-"""Prompts and boxes of changes, by the names that actions give to ``Ui.prompt``."""
+"""Opens the prompts and dialogs for changes, by the names that actions pass to ``Ui.prompt``."""
 
 from __future__ import annotations
 
@@ -22,8 +22,10 @@ from tui.screens.protocol import ScreenUi
 
 
 def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str = "") -> None:
-    """Opens the prompt or box that asks for the rest of a change to ``keys``; ``label`` is that of the networks to
-    prune, the file to write, or the name of the user's command."""
+    """Opens the prompt or dialog that completes a change to ``keys``.
+
+    ``label`` is the label filter for a prune, the file to write, or the name of a custom command.
+    """
     match what:
         case "scale":
             screen.prompt_pane.open(ScalePrompt(screen, keys))
@@ -69,7 +71,7 @@ def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str =
 
 
 def disconnect(screen: ScreenUi, network_key: Key, holder: Key) -> None:
-    """Takes a container, or a stale endpoint by force, off a network; one line asks first."""
+    """Disconnects a container, or forces a stale endpoint off a network, after a one-line confirmation."""
     snapshot, holder_id = screen.ctx.snapshot, holder.id
     network = snapshot.networks.get(network_key.id)
     if network is None:
@@ -86,7 +88,7 @@ def disconnect(screen: ScreenUi, network_key: Key, holder: Key) -> None:
         if end is None:
             screen.show_message("The endpoint is gone.", bad=True)
             return
-        # Its container is gone: only by force does the engine drop what is left of it.
+        # Its container no longer exists, so the engine removes the endpoint only with --force.
         line = command_line("docker network disconnect --force", network_name, end.name or end.container_id)
         parsed = parse_line(line)
         if not isinstance(parsed, Request):

@@ -1,4 +1,4 @@
-"""The box of an error in a compose file: the error stands under its line, with what would be right."""
+"""Dialog for an error in a Compose file, shown below the offending line with a suggested fix."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from tui.terminal.editor import EditorError, edit_file
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
 
-#: Lines of the file around the one with the error.
+#: Lines of context before and after the error.
 _CONTEXT_LINES = 5
 
 
 class FileErrorDialog(Dialog):
-    """Nothing has been sent. ``again`` plans the same once more."""
+    """Shown before anything is sent. ``retry`` plans the same change again."""
 
     docked = False
     tone = "err"
@@ -50,7 +50,7 @@ class FileErrorDialog(Dialog):
         return [BLANK, *rows, BLANK, (("The file  ", "muted"), (self._file.path, ""))]
 
     def _error_rows(self, cells: int) -> list[Line]:
-        """The error, and what would be right."""
+        """Returns the error and the suggested fix."""
         texts = [(row, "err") for row in wrap(self._error.message, cells - 8, limit=4)]
         texts += [(row, "") for row in wrap(self._error.instead, cells - 8, limit=2) if row]
         return [line((f"      {sym('fail')} " if n == 0 else "        ", "err"), text) for n, text in enumerate(texts)]

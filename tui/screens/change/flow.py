@@ -1,5 +1,4 @@
-"""Changes on the screen: planned, confirmed, sent in the background, reported. Keys, ``:`` lines and forms go this
-way."""
+"""Plans, confirms, sends and reports changes from keys, ``:`` lines and forms."""
 
 from __future__ import annotations
 
@@ -38,50 +37,55 @@ from tui.screens.prompt import Prompt
 from tui.screens.protocol import ScreenUi
 from tui.screens.yes_no import YesNo
 
-#: Sentences of a plan that fit above the last row; a plan with more gets a box.
+#: Plan lines that fit in an inline prompt; longer plans get a dialog.
 _MAX_INLINE_LINES = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeCallbacks:
-    """Callbacks of a form for its change: at most one of them is called, and once, but for ``ended``."""
+    """A form's callbacks for its change. Apart from ``ended``, at most one is called, once."""
 
     refused: Callable[[str, str, str], None] | None = None
-    """Hears (sentence, flag or argument in capitals or empty, the engine's own words or empty) where planning or the
-    engine refused it, or no answer came. Without it: back to the ``:`` line, or a toast."""
+    """Called if planning or the engine rejects the change, or there is no response.
+
+    Receives the message, the flag or upper-case argument name, and the engine's original error; the last two may be
+    empty. Without it, the error reopens the ``:`` line or appears as a toast.
+    """
     done: Callable[[Outcome], None] | None = None
-    """The engine took it; it may still converge, which goes on by itself."""
+    """Called when the engine accepts the change, which may still be converging."""
     conflict: Callable[[Outcome], None] | None = None
-    """Somebody else changed the same meanwhile, and nothing was sent: see ``Outcome.retry``. Without it, both changes
-    are planned together."""
+    """Called if a concurrent change conflicts and nothing was sent; see ``Outcome.retry``.
+
+    Without it, the two changes are merged and planned again.
+    """
     cancelled: Callable[[], None] | None = None
-    """The plan was not confirmed."""
+    """Called if the plan is not confirmed."""
     ended: Callable[[], None] | None = None
-    """It has gone well to its end; comes after ``done``."""
+    """Called after ``done``, once the change has completed successfully."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Change:
-    """Change on its way."""
+    """A change in progress."""
 
     request: Request
     targets: tuple[Key, ...] = ()
     title: str = ""
     read: Json = None
     typed: str = ""
-    """The ``:`` line, which is opened again where the change is refused."""
+    """The ``:`` line, reopened if the change is rejected."""
     then: str = ""
-    """Commands that were typed behind it: planned when the engine has taken this one."""
+    """Follow-up commands on the same line, planned once the engine accepts this one."""
     dry: bool = False
     merged: Compiled | None = None
-    """``Outcome.retry`` of a conflict, in place of the request."""
+    """``Outcome.retry`` of a conflict, used instead of the request."""
     left_out: str = ""
-    """Marked rows that stay as they are, as a sentence."""
+    """Message naming the marked rows that are skipped."""
     on: ChangeCallbacks = ChangeCallbacks()
 
 
 class ChangeFlow:
-    """Belongs to one main screen and one session."""
+    """Runs the changes of one session on the main screen."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
         """``underway`` outlives the session."""
@@ -93,11 +97,13 @@ class ChangeFlow:
         self._planning: list[_Change] = []
         self._sent: list[SentChange] = []
         self._unjournaled_task: asyncio.Task[object] | None = None
-        """A task that goes on without the journal: it is asked about once."""
+        """The task that the user allowed to continue without the journal, so that they are asked only once."""
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Makes the changes of docker commands, asked about as one. Of several commands in a line the first, and the
-        others when the engine has taken it."""
+        """Runs Docker command lines with a single confirmation.
+
+        If a line has several commands, the rest run once the engine has accepted the first.
+        """
         requests: list[Request] = []
         rest: Sequence[str] = ()
         for line in lines:
@@ -121,24 +127,27 @@ class ChangeFlow:
         read: Json = None,
         on: ChangeCallbacks | None = None,
     ) -> None:
-        """Makes a change; returns at once. ``targets`` are the objects that it was asked for: where its names mean
-        others by now, it is refused; none where a typed name says which. ``title`` stands over the plan in place of
-        its own. ``node`` is the ID of the one whose engine does it: what is of a node alone. ``read`` is the spec that
-        a form began with: where it is another one by now, that is a conflict."""
+        """Starts a change and returns at once.
+
+        ``targets`` are the objects it is meant for: it is rejected if its names now refer to other objects. Pass none
+        if the user typed the name. ``title`` overrides the plan's title. ``node`` is the ID of the node whose engine
+        runs a node-local change. ``read`` is the spec that a form started from; if that has changed since, it is a
+        conflict.
+        """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
         self._start(_Change(request=request, targets=tuple(targets), title=title, read=read, on=on))
 
     def _start(self, change: _Change) -> None:
         if not change.dry and self._screen.defer_until_confirmed(lambda: self._start(change)):
-            return  # a dry run that is sent after all comes by no action
+            return  # applying a dry run does not go through an action
         if change.targets:
             change = replace(change, left_out=self._screen.page.skipped_note)
         self._screen.hint("planning…")
         self._screen.start_task(self._run(change), change.title or "change")
 
     async def _run(self, change: _Change) -> None:
-        """The way of every change."""
+        """Plans, confirms and sends a change."""
         if change in self._planning:
             return  # its key was pressed twice
         self._planning.append(change)
@@ -149,10 +158,10 @@ class ChangeFlow:
         if batch is not None and await self._confirm(batch, change):
             await self._send(batch, change)
 
-    # Planned
+    # Planning
 
     async def _plan(self, change: _Change) -> Batch | None:
-        """Asks the engine what it would do; ``None`` where it ends with that."""
+        """Plans a change against the engine. Returns ``None`` if there is nothing further to do."""
         screen = self._screen
         try:
             if not change.dry:
@@ -217,10 +226,10 @@ class ChangeFlow:
         prepared = _with_left_out(prepared, change)
         return Batch(((changer, prepared),), prepared)
 
-    # Confirmed
+    # Confirmation
 
     async def _confirm(self, batch: Batch, change: _Change) -> bool:
-        """Asks as much as the plan wants."""
+        """Asks for the level of confirmation that the plan requires."""
         screen, whole = self._screen, batch.whole
 
         def question(answer: Callable[[bool], None]) -> Prompt | Dialog:
@@ -250,18 +259,18 @@ class ChangeFlow:
         except OSError as error:
             self._screen.show_message(str(error), bad=True)
 
-    # Sent
+    # Sending
 
     async def _send(self, batch: Batch, change: _Change) -> None:
-        """Sends it once, and follows it to its end."""
+        """Sends a change once and follows it to completion."""
         screen, plan, several = self._screen, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
-        # Without a question, the warnings of the plan have not been seen yet.
+        # Without a confirmation, the user has not seen the plan's warnings yet.
         unseen = plan.all_warnings if plan.verdict is ConfirmationLevel.DO else ()
         seen = {*plan.all_warnings} - {*unseen}
 
         def warn(outcome: Outcome) -> None:
-            """At once: at the end of the change the toast would cover what the user does next."""
+            """Shows warnings immediately; at the end of the change, the toast would cover what the user does next."""
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
                 screen.toast.add(" ".join((f"{plan.title}:", *new)), "warn")
@@ -271,12 +280,12 @@ class ChangeFlow:
             sent.goals, sent.accepted = goals, True
             waiting.cancel()
             if plan.command.startswith("docker swarm "):
-                screen.cluster.refresh()  # no event tells an engine's own part in a swarm
+                screen.cluster.refresh()  # no event reports a change in the engine's own swarm membership
             screen.watch_soon()
             warn(outcome)
             if on_done is not None:
                 on_done(outcome)
-                on_done = None  # of several changes the first counts
+                on_done = None  # with several changes, only the first calls back
             if change.then and screen.session is self._session:
                 screen.change(change.then, targets=(), typed=change.then)
             elif change.then:
@@ -290,7 +299,7 @@ class ChangeFlow:
 
         def on_status(text: str) -> None:
             sent.status = text
-            # On the page of a rollout it is no news where that is shown.
+            # On a rollout page, there is no need to point to that page.
             rollout = plan.command.startswith("docker service ") and not screen.nav.location.view.startswith("rollout")
             name = "" if several else listing(plan.request.subjects)
             screen.hint(status_row(text, plan.title, name, screen.size.width, rollout=rollout and bool(sent.goals)))
@@ -327,7 +336,7 @@ class ChangeFlow:
                 if end.ok and change.on.ended is not None:
                     change.on.ended()
                 if end.outcome.lost is not None:
-                    on_done = None  # it has heard that nothing is known
+                    on_done = None  # the form has already been told that the outcome is unknown
                     result = await changer.recheck(prepared, end.outcome, on_status, on_accepted=on_accepted)
                     self._report_recheck(plan, result)
             except ReadOnly as error:
@@ -339,7 +348,7 @@ class ChangeFlow:
 
     @contextlib.contextmanager
     def in_flight(self, title: str) -> Iterator[SentChange]:
-        """For as long as a change is being sent and followed: who quits meanwhile is asked."""
+        """Tracks a change while it is sent and followed, so that quitting asks for confirmation."""
         change = SentChange(title, asyncio.current_task())
         self._sent.append(change)
         self._underway.sent.append(change)
@@ -350,12 +359,12 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_goals(self, interest: Interest) -> Interest:
-        """Adds to the interest of a page what changes under way are judged by."""
+        """Extends a page's interest with the data needed to track running changes."""
         need = interest_for([goal for change in self._sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
 
     async def _without_journal(self, error: OSError) -> bool:
-        """Asks whether to go on with a change that the journal will miss."""
+        """Asks whether to continue with a change that cannot be recorded in the journal."""
         task = asyncio.current_task()
         if task is self._unjournaled_task:
             return True
@@ -371,10 +380,10 @@ class ChangeFlow:
         self._unjournaled_task = task if sends else self._unjournaled_task
         return sends
 
-    # Reported
+    # Reporting
 
     def _refused(self, text: str, change: _Change, flag: str = "", original: str = "") -> None:
-        """Back to the form or the line with what was typed; from a key, a toast."""
+        """Returns the error to the form or the ``:`` line. For a change started by a key, shows a toast."""
         self._screen.hint("")
         if change.on.refused is not None:
             change.on.refused(text, flag, original)
@@ -384,7 +393,7 @@ class ChangeFlow:
     def _report(self, end: ChangeResult, change: _Change) -> None:
         outcome = end.outcome
         if outcome.state is not OutcomeState.DONE:
-            self._screen.hint("")  # it says that the change was sent
+            self._screen.hint("")  # clear the hint that the change was sent
         if outcome.state is OutcomeState.CONFLICT:
             self._conflict(outcome, change)
         elif outcome.state is not OutcomeState.DONE and change.on.refused is not None:
@@ -397,17 +406,17 @@ class ChangeFlow:
             self._screen.show_message(end.message)
 
     def _report_recheck(self, plan: Plan, end: ChangeResult | None) -> None:
-        """A change whose answer was lost was looked for when the engine was back."""
+        """Reports a change whose response was lost and that was checked again after reconnecting."""
         if end is None:
             self._screen.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
         elif end.ok:
-            # In place of the sentence that nothing is known of it, which stays until a key.
+            # Replaces the "outcome unknown" message, which stays until a key is pressed.
             self._screen.toast.show_message(f"{end.message}: it did happen.", "ok")
         else:
             self._screen.show_message(end.text, bad=True)
 
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
-        """Somebody else has changed the same meanwhile; nothing was sent."""
+        """Handles a conflict with a concurrent change; nothing was sent."""
         if change.on.conflict is not None:
             change.on.conflict(outcome)
         elif outcome.retry is None:
@@ -419,7 +428,7 @@ class ChangeFlow:
 
 
 def _is_long(plan: Plan) -> bool:
-    """Tells whether a plan has more to show than fits above the last row."""
+    """Returns whether a plan is too long for an inline prompt."""
     moves = plan.drain is not None and bool(plan.drain.moved)
     return (
         moves
@@ -430,7 +439,7 @@ def _is_long(plan: Plan) -> bool:
 
 
 def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
-    """The conflict of a form that began with another spec than is there now; ``None`` where there is none."""
+    """Returns a conflict if the spec has changed since the form read it, otherwise ``None``."""
     targets = prepared.compiled.targets
     if not isinstance(read, dict) or not targets or targets[0].before == read:
         return None
@@ -439,14 +448,14 @@ def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
 
 
 def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
-    """The plan says first which marked rows stay as they are."""
+    """Prepends the note about skipped marked rows to the plan."""
     if not change.left_out:
         return prepared
     return replace(prepared, plan=replace(prepared.plan, cautions=(change.left_out, *prepared.plan.cautions)))
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Counts the commands that were not begun, as a sentence part."""
+    """Returns a clause that counts the follow-up commands that were not run."""
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1
     return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not begun" if count else ""

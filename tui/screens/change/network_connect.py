@@ -1,4 +1,4 @@
-"""``a``: a container is connected to a network. A form in a box: fields left, what it comes to right."""
+"""``a``: dialog that connects a container to a network, with fields on the left and a preview on the right."""
 
 from __future__ import annotations
 
@@ -28,16 +28,16 @@ from tui.text.span import BLANK, Line, line
 #: Minimum width for showing the result beside the fields.
 _SIDE_BY_SIDE_WIDTH = 96
 _PREVIEW_WIDTH = 34
-#: Fields whose list opens by itself where nothing stands in them yet.
+#: Fields whose suggestions open automatically while they are empty.
 _AUTO_SUGGEST = frozenset({"NETWORK", "CONTAINER", "ip"})
-#: Keys that go on to the first field behind the last one.
+#: Actions that wrap from the last field to the first.
 _FORWARD_ACTIONS = frozenset({"form.next", "form.down", "form.section", "form.section-before"})
-#: Rows of a screen from which on each field has a row below it.
+#: Minimum screen height for a blank row below each field.
 _SPACIOUS_HEIGHT = 40
 
 
 class ConnectDialog(Dialog):
-    """Box that connects a container to a network, opened from either."""
+    """Connects a container to a network; can be opened from either."""
 
     docked = False
     width = 122
@@ -46,14 +46,16 @@ class ConnectDialog(Dialog):
     def __init__(
         self, screen: ScreenUi, key: Key, form: Form | None = None, taken: Sequence[tuple[str, str]] = ()
     ) -> None:
-        """``form`` is the one that was refused, shown again as it was filled in; ``taken`` are (network ID, address)
-        that the engine said are in use though nobody here knows by whom."""
+        """``form`` is a rejected form to show again as it was filled in.
+
+        ``taken`` holds the (network ID, address) pairs that the engine reported as in use by an unknown owner.
+        """
         super().__init__()
         self._screen, self._key = screen, key
         self._taken = tuple(taken)
         self._survey: Survey | None = None
         self._surveyed_network = key.id if key.kind is Kind.NETWORK else ""
-        """The network whose endpoints were asked for last."""
+        """ID of the network whose endpoints were last requested."""
         if form is not None:
             self._form = form
             network = network_of(form.view)
@@ -77,14 +79,14 @@ class ConnectDialog(Dialog):
         return form
 
     async def _load_endpoints(self) -> None:
-        """Asks every node for the endpoints of its networks; until then the lists on screen have to do."""
+        """Queries every node for its network endpoints. Until then, the cached lists are used."""
         network = self._surveyed_network
         try:
             result = await survey(self._screen.cluster, network)
         except BackendError:
             return
         if network != self._surveyed_network:
-            return  # another one was chosen meanwhile, and is being asked for
+            return  # another network was selected in the meantime and is being queried
         self._survey = replace(result, snapshot=_with_taken(result.snapshot, self._taken))
         if self._screen.dialog.content is self:
             form = self._form
@@ -93,13 +95,13 @@ class ConnectDialog(Dialog):
                 self.at == 0 and form.field is not None and form.field.name in _AUTO_SUGGEST and not form.edit.text
             )
             if suggest and form.suggestions is not None:
-                form.relist()  # what is selected stays so
+                form.relist()  # keeps the selection
             elif suggest:
                 form.list_all()
             self._screen.dialog.redraw()
 
     def _follow(self, ctx: RenderContext) -> None:
-        """The form sees the cluster as the engine of the container's node does."""
+        """Gives the form the cluster as seen by the engine on the container's node."""
         latest = self._survey.snapshot if self._survey is not None else ctx.snapshot
         snapshot = seen_from(latest, self._node_id)
         now = self._form.ctx.snapshot
@@ -109,7 +111,7 @@ class ConnectDialog(Dialog):
 
     @property
     def _node_id(self) -> str:
-        """Node whose engine connects it: that of the container, else of the network."""
+        """The node whose engine makes the connection: the container's, or else the network's."""
         snapshot = self._survey.snapshot if self._survey is not None else self._screen.ctx.snapshot
         if self._key.kind is Kind.CONTAINER:
             container = snapshot.containers.get(self._key.id)
@@ -120,7 +122,7 @@ class ConnectDialog(Dialog):
 
     @property
     def _remote_suffix(self) -> str:
-        """`` on manager-2`` where that is not the node that we are on."""
+        """Text such as ``on manager-2``; empty for the local node."""
         snapshot = self._screen.ctx.snapshot
         node_id = self._node_id
         return f"on {snapshot.node_name(node_id)}" if node_id not in ("", snapshot.node_id) else ""
@@ -179,7 +181,7 @@ class ConnectDialog(Dialog):
         return row if line_width(row) <= cells else ((f"{key} more", "muted"),)
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """The equal line, and what keeps it from being done."""
+        """Returns the equivalent command and any error that blocks it."""
         validation = self._form.validation
         text = validation.line or "docker network connect"
         suffix = self._remote_suffix
@@ -239,7 +241,7 @@ class ConnectDialog(Dialog):
         return True
 
     def _reload_if_network_changed(self) -> None:
-        """Another network was chosen: load balancers have addresses too, which only its endpoints tell."""
+        """Loads the endpoints of a newly selected network, since only they show the addresses of load balancers."""
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:
             self._surveyed_network = network.id
@@ -288,7 +290,7 @@ class ConnectDialog(Dialog):
 
 
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:
-    """Addresses that the engine refused are somebody's: a load balancer on a node that was not asked, mostly."""
+    """Marks addresses that the engine rejected as in use, usually by a load balancer on an unreachable node."""
     networks = dict(snapshot.networks)
     for network_id, address in taken:
         network = networks.get(network_id)

@@ -1,4 +1,4 @@
-"""A network that is in use: who holds it, the key that lets go beside each, what the engine said."""
+"""Dialog for removing a network that is in use: its users, a key to disconnect each, and the engine's error."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from tui.text.span import Line
 
 
 async def remove(screen: ScreenUi, key: Key) -> None:
-    """``^d`` on a network: its plan where nobody holds it, else the list of who does."""
+    """Handles ``^d`` on a network: plans the removal if it is unused, otherwise lists its users."""
     snapshot = screen.ctx.snapshot
     network = snapshot.networks.get(key.id)
     if network is None:
@@ -60,7 +60,7 @@ async def remove(screen: ScreenUi, key: Key) -> None:
 
 
 async def recheck_users(screen: ScreenUi, network: Network, original: str) -> None:
-    """The engine refused it: who holds it is looked up once more, its words are kept."""
+    """Looks up the network's users again after the engine rejected the removal, keeping the original error."""
     try:
         result = await survey(screen.cluster, network.id)
     except BackendError as error:
@@ -74,7 +74,7 @@ async def recheck_users(screen: ScreenUi, network: Network, original: str) -> No
 
 
 class NetworkInUseDialog(Dialog):
-    """Closes first; a number lets go of one, after its own question."""
+    """Lists a network's users. Close is the default; a number disconnects one user after its own confirmation."""
 
     docked = False
     width = 122
@@ -151,7 +151,7 @@ class NetworkInUseDialog(Dialog):
             self._screen.dialog.close()
 
     def _go(self, holder: NetworkUser) -> None:
-        """To the one that holds it."""
+        """Navigates to a holder."""
         self._screen.dialog.close()
         if holder.key is not None:
             self._screen.go(Location(f"{holder.key.kind.value}s", cursor=holder.key))

@@ -1,4 +1,4 @@
-"""``:prune``: the networks that nothing uses on any node, what stays and why; each is removed by its name."""
+"""``:prune``: lists the networks unused on every node, and why the others stay. Each is removed by name."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from tui.screens.protocol import ScreenUi
 from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line, line
 
-#: Ages that ``t`` goes through, in seconds: any, an hour, a day, a week, thirty days.
+#: Minimum ages that ``t`` cycles through, in seconds: any, an hour, a day, a week, thirty days.
 AGES = (0.0, 3600.0, 86400.0, 7 * 86400.0, 30 * 86400.0)
 
 
 async def open_prune(screen: ScreenUi, label: str = "") -> None:
-    """Asks every node that is connected, then shows it."""
+    """Queries every connected node, then opens the prune dialog."""
     try:
         screen.change_flow.changer.require_writable()
     except ReadOnly as error:
@@ -50,14 +50,12 @@ async def open_prune(screen: ScreenUi, label: str = "") -> None:
 
 @dataclass(slots=True)
 class PruneProgress:
-    """Progress of a prune."""
-
     done: list[str] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
 
 
 class PruneDialog(Dialog):
-    """Cancel has the focus; in production the verb is typed first."""
+    """Cancel has the focus. In production, the user must first type ``prune``."""
 
     docked = False
     width = 122
@@ -75,7 +73,7 @@ class PruneDialog(Dialog):
         self._row = 0
         self._update_candidates()
         self._marked = {candidate.network.id for candidate in self._pruning.unused if candidate.marked}
-        # The list has the keys first: in production the word is typed when what goes has been seen.
+        # The list gets the keys first, so that in production the user reviews it before typing the word.
         self.at = self.fields
 
     def _update_candidates(self) -> None:
@@ -186,7 +184,7 @@ class PruneDialog(Dialog):
         return True
 
     def paste(self, text: str) -> None:
-        """Only into the label: the word is typed by hand."""
+        """Pastes into the label only; the confirmation word must be typed."""
         if self._typing_label:
             self._edit = self._edit.insert(text)
 
@@ -208,7 +206,10 @@ class PruneDialog(Dialog):
     # Sending
 
     async def _send(self, selected: Sequence[UnusedNetwork]) -> None:
-        """Asks once more, then removes each by its name on its own node; what fails is said, the rest goes on."""
+        """Checks usage again, then removes each network on its own node.
+
+        Failures are reported and do not stop the rest.
+        """
         screen, progress = self._screen, PruneProgress()
         screen.hint("checking again which networks are in use")
         try:

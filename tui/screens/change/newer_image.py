@@ -1,4 +1,4 @@
-"""``V``: whether the registries have newer images for the tags that the rows use, and how to take them."""
+"""``V``: checks the registries for newer images of the rows' tags, and explains how to update."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tui.screens.protocol import ScreenUi
 
 
 async def report_newer_images(screen: ScreenUi, keys: Sequence[Key]) -> None:
-    """Asks, and says it in one sentence."""
+    """Queries the registries and shows the result in one message."""
     objects = [get(screen.cluster.snapshot, key) for key in keys]
     candidates = [one for one in objects if isinstance(one, Service | Container | Image)]
     screen.hint(f"asking the registry for {plural(len(candidates), 'image')}")

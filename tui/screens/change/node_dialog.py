@@ -1,4 +1,4 @@
-"""Changes of a node that have several ways: its availability and role, and its removal while it is up."""
+"""Node changes with several options: availability and role, and removing a node that is still up."""
 
 from __future__ import annotations
 
@@ -22,31 +22,31 @@ from tui.tables.spec import RenderContext
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 
-#: Seconds in which the managers notice that a node has left.
+#: Seconds to wait for the managers to notice that a node has left.
 LEAVE_TIMEOUT = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class NodeChange:
-    """Choice in the box."""
+    """An option in the node dialog."""
 
     label: str
     lines: tuple[str, ...]
-    """Docker commands that it equals."""
+    """Equivalent Docker commands."""
     description: str = ""
-    """Description; empty previews the lines."""
+    """If empty, a preview of ``lines`` is shown."""
     run: Callable[[], None] | None = None
-    """Runs in place of the lines."""
+    """Called instead of running ``lines``."""
 
 
 class NodeDialog(Dialog):
-    """Each way says what it does before it is chosen, and shows its plan after that."""
+    """Describes each option before it is selected, and shows its plan afterwards."""
 
     docked = False
     confirm_act, confirm_label = "choose", "chooses"
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
-        """``ways`` stay as they are: none moves under the cursor when somebody else changes the node."""
+        """``options`` are fixed, so that none moves under the cursor if someone else changes the node."""
         super().__init__()
         self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options
         self._row = 0
@@ -105,7 +105,7 @@ class NodeDialog(Dialog):
 
 
 def availability_dialog(screen: ScreenUi, keys: Sequence[Key]) -> NodeDialog:
-    """``a``: drains, pauses, activates, promotes or demotes; of several nodes, offers what would change any of them."""
+    """``a``: offers drain, pause, activate, promote and demote, where they would change at least one node."""
     snapshot = screen.ctx.snapshot
     nodes = [snapshot.nodes[key.id] for key in keys if key.id in snapshot.nodes]
     names = {node.id: name_in_line(snapshot, node.key) for node in nodes}
@@ -127,7 +127,7 @@ def availability_dialog(screen: ScreenUi, keys: Sequence[Key]) -> NodeDialog:
 
 
 def removal_dialog(screen: ScreenUi, node: Node) -> NodeDialog:
-    """``^d`` on a node that is up: it leaves by itself and is then removed, or is removed by force."""
+    """``^d`` on a node that is up: offers to make it leave and then remove it, or to force-remove it."""
     name, options = name_in_line(screen.ctx.snapshot, node.key), []
     if is_manager(node):
         description = "A manager has to be demoted to a worker before it can be removed."
@@ -160,7 +160,7 @@ def _leave(screen: ScreenUi, node: Node) -> None:
 
 
 async def _remove_when_down(screen: ScreenUi, node: Node) -> None:
-    """Removes a node that has left, once the managers see it down."""
+    """Removes a node that has left, once the managers report it down."""
     screen.hint(f"{node.name} has left; waiting until the managers see it down")
     updated, cluster = asyncio.Event(), screen.cluster
     unsubscribe = cluster.subscribe(lambda _: updated.set())

@@ -1,4 +1,4 @@
-"""The plan before something may be lost, and the dry run."""
+"""Dialogs for confirming the plan of a risky change, and for a dry run."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.text.span import BLANK, Line, line
 
 
 class TypedWord:
-    """A word that has to be typed before a button opens. Pasted it does not count: it was not thought of."""
+    """A word that must be typed to enable a button. Pasting is ignored, so that confirmation is deliberate."""
 
     def __init__(self, word: str, why: str) -> None:
         self.word, self._why = word, why
@@ -30,11 +30,10 @@ class TypedWord:
         return self._edit.text == self.word
 
     def press(self, key: str, character: str | None) -> None:
-        """Types."""
         self._edit = self._edit.key(key, character) or self._edit
 
     def row(self, focused: bool) -> Line:
-        """Draws the word to type, the reason, and what is typed."""
+        """Renders the reason, the required word and the input so far."""
         before, at, after = self._edit.parts
         return line(
             (f" {self._why} ", "onaccent on_err bold"),
@@ -47,8 +46,10 @@ class TypedWord:
 
 
 class PlanDialog(Dialog):
-    """Cancel has the focus. Where quorum would go, and where something may be lost in production, the name is typed
-    before the button opens."""
+    """Shows a plan, with the focus on Cancel.
+
+    If quorum would be lost, or data could be lost in production, the name must be typed to enable the button.
+    """
 
     docked = False
 
@@ -84,7 +85,7 @@ class PlanDialog(Dialog):
         return plan_rows(self._plan, cells)
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """The typed name stays in sight however long the plan is."""
+        """Keeps the confirmation field visible however long the plan is."""
         return (BLANK, self._typed.row(self.at == 0)) if self._typed is not None else ()
 
     def buttons(self) -> Sequence[Button]:
@@ -129,7 +130,7 @@ class PlanDialog(Dialog):
 
 
 class DryRunDialog(Dialog):
-    """``:plan``: what would happen and what would be sent. Nothing is."""
+    """``:plan``: shows the effect and the requests of a change without sending them."""
 
     docked = False
 
@@ -152,7 +153,7 @@ class DryRunDialog(Dialog):
 
     @property
     def _can_apply(self) -> bool:
-        """Tells whether the change can be made from here; it is confirmed as ever."""
+        """Whether the change can be applied from here, with the usual confirmation."""
         return self._prepared.changes and not self._screen.session.readonly
 
     def keys(self) -> Sequence[tuple[str, str]]:

@@ -1,4 +1,4 @@
-"""Prompts of single changes: how many replicas, which image, and the one line before something stops."""
+"""Inline prompts for simple changes: replica count, image, and the confirmation before stopping something."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tui.text.span import BLANK, Line, line
 
 #: Candidates shown at once.
 MAX_CANDIDATES = 3
-#: Rows of a question at most, above its buttons.
+#: Maximum rows of a confirmation, above its buttons.
 _MAX_ROWS = 9
 
 
@@ -46,29 +46,29 @@ def _preview_rows(preview: LinePreview, cells: int, rows: int = 2) -> list[Line]
 
 
 class _ServicePrompt(Prompt):
-    """A value of one service, or the same of several, and the docker commands that set it."""
+    """Base of prompts that set one value on one or more services, through Docker commands."""
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], edit: LineEdit) -> None:
         self.screen, self.service_keys, self.edit = screen, tuple(keys), edit
         snapshot = screen.cluster.snapshot
         self.names = [name_in_line(snapshot, key) for key in keys]
-        """Names of when it opened: it is for these services, whatever has the names later."""
+        """Service names when the prompt opened. It applies to those services, even if others take their names."""
         self.name = listing([name_of(snapshot, key) for key in keys])
         self._opened = snapshot
 
     @property
     def services(self) -> Sequence[Service]:
-        """Services that still exist, as they are now."""
+        """The current state of the services that still exist."""
         by_id = self.screen.cluster.snapshot.services
         return [by_id[key.id] for key in self.service_keys if key.id in by_id]
 
     @property
     def service(self) -> Service | None:
-        """The one that it is about; ``None`` where that is gone meanwhile, or there are several."""
+        """The single target service; ``None`` if it no longer exists or there are several."""
         return self.services[0] if len(self.service_keys) == 1 and self.services else None
 
     def lines(self) -> Sequence[str]:
-        """The docker commands of what is typed."""
+        """Returns the Docker commands for the current input."""
         raise NotImplementedError
 
     def preview(self) -> LinePreview:
@@ -87,7 +87,7 @@ class _ServicePrompt(Prompt):
         self.edit = self.edit.insert(text)
 
     def open_form(self) -> None:
-        """The same in the edit form."""
+        """Continues in the edit form with the current input."""
         from tui.actions.line.command import LineContext
         from tui.actions.line.line_form import form_location_of
 
@@ -104,11 +104,11 @@ class _ServicePrompt(Prompt):
             screen.go(target)
 
     def update_line(self) -> str:
-        """The ``docker service update`` line of what is typed, for the one service."""
+        """Returns the ``docker service update`` command for the current input and the single service."""
         return self.lines()[0]
 
     def enter(self) -> None:
-        """Does it, where it means something."""
+        """Submits the change if the input is valid."""
         if self.preview().invalid:
             return
         lines = self.lines()
@@ -117,18 +117,18 @@ class _ServicePrompt(Prompt):
 
 
 class ScalePrompt(_ServicePrompt):
-    """``s``: one number; the first digit replaces the one that is there."""
+    """``s``: prompts for a replica count; the first digit typed replaces the current value."""
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key]) -> None:
         super().__init__(screen, keys, LineEdit())
         self._shown = self._counts
         self._changed = float("-inf")
-        """Time at which somebody else's change of the counts was drawn."""
+        """Time at which a concurrent change to the counts was drawn."""
         if len(self._shown) == 1:
             self.edit = LineEdit.of(str(self._current))
         self._fresh = True
         self._tasks: Mapping[str, Task] | None = None
-        """All tasks, where what they reserve matters and the list on screen does not keep them up."""
+        """All tasks, loaded if their reservations matter and the current list does not track them."""
         service = self.service
         reserves = service is not None and (service.resources.reserve_memory or service.resources.reserve_cpu)
         if reserves and Kind.TASK not in screen.cluster.snapshot.listed:
@@ -136,7 +136,7 @@ class ScalePrompt(_ServicePrompt):
 
     @property
     def _counts(self) -> frozenset[int]:
-        """Replicas of the services now."""
+        """The current replica counts of the services."""
         return frozenset(service.replicas or 0 for service in self.services) or frozenset({0})
 
     @property
@@ -147,12 +147,12 @@ class ScalePrompt(_ServicePrompt):
         try:
             tasks = await self.screen.cluster.engine.list(Kind.TASK)
         except BackendError:
-            return  # how much room there is stays unknown
+            return  # free capacity stays unknown
         self._tasks = MappingProxyType({task.id: task for task in tasks if isinstance(task, Task)})
         self.screen.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
-        """With all tasks, once they have come."""
+        """Returns the render context, with all tasks once they have loaded."""
         ctx = self.screen.ctx
         snapshot = self.screen.cluster.snapshot
         if self._tasks is not None and Kind.TASK not in snapshot.listed:
@@ -184,7 +184,7 @@ class ScalePrompt(_ServicePrompt):
             line(field, " " * max(2, 12 - len(self.edit.text)), (effect(self._current, replicas), "muted"))
         ]
         out += scale_rows(service, replicas, self._render_context(), cells)
-        # Scaling up needs no question: the two rows have said what it does.
+        # Scaling up needs no confirmation; the rows above already describe the effect.
         return out if replicas > self._current else [*out, *_preview_rows(preview, cells)]
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -220,7 +220,7 @@ class ScalePrompt(_ServicePrompt):
 
 
 class ImagePrompt(_ServicePrompt):
-    """``i``: a reference; tags that the engine has are offered above it."""
+    """``i``: prompts for an image reference, suggesting tags that the engine has."""
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key]) -> None:
         services = screen.cluster.snapshot.services
@@ -232,11 +232,11 @@ class ImagePrompt(_ServicePrompt):
         screen.start_task(self._load_images(), "images")
 
     async def _load_images(self) -> None:
-        """The list of images is not kept up while another one is shown."""
+        """Loads the images, which are not tracked while another list is shown."""
         try:
             images = await self.screen.cluster.engine.list(Kind.IMAGE)
         except BackendError:
-            return  # a reference can be typed all the same
+            return  # a reference can still be typed
         self._images = [image for image in images if isinstance(image, Image)]
         self.screen.prompt_pane.redraw()
 
@@ -256,7 +256,7 @@ class ImagePrompt(_ServicePrompt):
         return tags(self.services[0], self.edit.text, images, self.screen.ctx)
 
     def right(self) -> str:
-        """Returns the pace of the update; the docker command is too long for a rule, and stands below."""
+        """Returns the update pace. The Docker command is too long for the rule and is shown below."""
         return rollout_estimate(self.service) if self.service is not None and self.edit.text != self._current else ""
 
     def rows(self, cells: int) -> Sequence[Line]:
@@ -311,7 +311,7 @@ class ImagePrompt(_ServicePrompt):
 
 
 class ConfirmPrompt(YesNo):
-    """Question before something stops."""
+    """Inline confirmation for a change that stops something."""
 
     def __init__(self, screen: ScreenUi, plan: Plan, answer: Callable[[bool], None]) -> None:
         super().__init__(screen, f"{plan.title}?", (), "does it", answer)

@@ -1,4 +1,4 @@
-"""Changes under way, and the question about them when the program is quit: nobody here would see how they end."""
+"""Tracks changes in progress and asks for confirmation before quitting, which would hide their outcome."""
 
 from __future__ import annotations
 
@@ -17,38 +17,40 @@ if TYPE_CHECKING:
     from backends.change.run.watch import Goal
     from tui.screens.change.waiting import WaitingForPlan
 
-#: Rows of changes at most; further ones are counted.
+#: Maximum number of rows listing changes.
 _MAX_ROWS = 5
 
 
 @dataclass(slots=True, eq=False)
 class SentChange:
-    """A change that was sent and has not come to its end."""
+    """A change that was sent and has not finished."""
 
     title: str
     task: asyncio.Task[object] | None
-    """Sends and follows it."""
+    """The task that sends and follows it."""
     goals: Sequence[Goal] = ()
-    """Watched since the engine took it."""
+    """Goals watched since the engine accepted it."""
     status: str = ""
     accepted: bool = False
-    """Whether the engine took it."""
+    """Whether the engine accepted it."""
     awaiting_answer: bool = False
-    """Whether it waits for another answer; nothing is sent before that."""
+    """Whether it is waiting for a further confirmation, before which nothing is sent."""
     all_or_none: bool = False
-    """Whether it has parts of which all are made or none."""
+    """Whether its parts are applied all or not at all."""
 
 
 @dataclass(slots=True)
 class ActiveChanges:
-    """Changes of one screen that have not come to an end, whichever session they were made in."""
+    """Unfinished changes of one screen, across sessions."""
 
     sent: list[SentChange] = field(default_factory=list)
     planned: list[WaitingForPlan] = field(default_factory=list)
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
-        """(what the engine has or may have, what was not sent and is dropped), a sentence each. ``joining`` are the
-        names of machines whose join has no result yet."""
+        """Returns one message per change, as (sent or possibly sent, unsent and discarded).
+
+        ``joining`` names the hosts whose join has no result yet.
+        """
         from backends.change.run.shutdown import unfinished_titles
 
         half_done = unfinished_titles()
@@ -77,8 +79,10 @@ class ActiveChanges:
 
 
 def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
-    """Asks whether to quit, where something is under way or a form half filled; a change that was not sent is dropped
-    then, whatever the answer. ``False`` where there is nothing to ask."""
+    """Asks whether to quit if a change is in progress or a form is partly filled in.
+
+    Unsent changes are discarded whatever the answer. Returns ``False`` if no confirmation is needed.
+    """
     if isinstance(screen.prompt_pane.prompt, QuitPrompt):
         screen.hint("y quits, n or esc stays")
         return True
@@ -88,7 +92,7 @@ def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
     dropped += [f"{late.title.rstrip('?')}: waits for an answer; nothing was sent." for late in screen.prompts.deferred]
     if not sent and not dropped:
         return False
-    # An answer that came while one is asked about leaving would put another question under the keys.
+    # A plan arriving during the quit prompt would replace it with another prompt.
     for waiting in tuple(underway.planned):
         waiting.on_dismiss()
     screen.command.close()
@@ -97,8 +101,6 @@ def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
 
 
 class QuitPrompt(YesNo):
-    """The question whether to quit."""
-
     labels = ("Stay", "Quit")
 
     def __init__(self, screen: ScreenUi, sent: Sequence[str], dropped: Sequence[str]) -> None:

@@ -1,4 +1,4 @@
-"""Offers the ways out of a change that was interrupted. Each opens its plan, or a question."""
+"""Offers to finish, undo or discard an interrupted change. Each option opens a plan or a confirmation."""
 
 from __future__ import annotations
 
@@ -16,12 +16,15 @@ from tui.screens.yes_no import YesNo
 from tui.text.fit import wrap
 from tui.text.span import Line
 
-#: Seconds between two looks at whether the engine has answered.
+#: Seconds between checks for whether the engine has responded.
 _POLL_INTERVAL = 0.5
 
 
 async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
-    """Offers the interrupted changes of this cluster, the newest first. Unless ``asked``, it says nothing of none."""
+    """Offers recovery of this cluster's interrupted changes, newest first.
+
+    If there are none, reports that only when ``explicit``.
+    """
     session, flow = screen.session, screen.change_flow
     while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:
         if explicit or screen.session is not session:
@@ -43,7 +46,7 @@ async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
 
 
 class RecoveryPrompt(Prompt):
-    """``f`` and ``u`` open a plan; nothing is sent from here."""
+    """``f`` and ``u`` open a plan; the prompt itself sends nothing."""
 
     def __init__(self, screen: ScreenUi, changes: Sequence[Unfinished]) -> None:
         self._screen, self._changes, self._at = screen, changes, len(changes) - 1
@@ -92,7 +95,7 @@ class RecoveryPrompt(Prompt):
             title = f"Discard the record of {self._change.record.title}?"
             screen.prompt_pane.open(YesNo(screen, title, (message,), "discards it", self._discard))
         else:
-            # Whoever types another key means something else, and an "f" or a "d" may follow.
+            # Any other key was meant for something else, and an "f" or "d" may follow.
             screen.input_guard.interrupt()
             screen.hint("f finishes, u undoes, esc leaves it for later")
 

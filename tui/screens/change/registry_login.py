@@ -1,4 +1,4 @@
-"""``:login``: the docker CLI's own login, which keeps the credentials where pulls and deploys take them from."""
+"""``:login``: runs ``docker login``, which stores the credentials that pulls and deploys use."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.terminal.editor import EditorError, run_in_terminal
 
 
 async def login(screen: ScreenUi, registry: str) -> None:
-    """Lends the terminal to it. The engine that is shown asks the registry."""
+    """Hands the terminal to ``docker login``. The current engine contacts the registry."""
     if shutil.which("docker") is None:
         screen.show_message("docker login keeps the credentials, and there is no docker CLI on this machine.", bad=True)
         return

@@ -1,4 +1,4 @@
-"""Stacks: deployed once more from the file of the last time, and written to a compose file."""
+"""Redeploys a stack from its last Compose file, and exports a stack to a Compose file."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tui.screens.protocol import ScreenUi
 
 
 async def redeploy(screen: ScreenUi, name: str) -> None:
-    """Plans the command of the last deploy again; asks for the file of a stack that was not deployed from here."""
+    """Plans the last deploy command again, or prompts for a file if the stack was not deployed from here."""
     changer = screen.change_flow.changer
     try:
         last = load_deploy(changer.environment.state, await swarm_id(Recorder(changer.engine)), name)
@@ -29,7 +29,7 @@ async def redeploy(screen: ScreenUi, name: str) -> None:
 
 
 async def write_compose(screen: ScreenUi, name: str, file: str) -> None:
-    """Writes a stack's compose file, with the content of its configs beside it. Overwrites nothing."""
+    """Writes a stack's Compose file, with its configs as files next to it. Never overwrites."""
     path = Path(screen.change_flow.changer.environment.absolute(folders.expand(file or f"{name}.yaml")))
     try:
         written = await compose_file(Recorder(screen.change_flow.changer.engine), name)

@@ -1,4 +1,4 @@
-"""Rows that are shown while an engine does not answer."""
+"""Progress shown while waiting for an engine to respond."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ from tui.text.span import Line, line
 
 T = TypeVar("T")
 
-#: Seconds after which it is shown that the engine is being asked: an answer that comes sooner needs no row.
+#: Seconds before the waiting prompt appears, so that fast responses show nothing.
 SHOWN_AFTER = 0.1
-#: Seconds after which it is said once more that the engine has not answered.
+#: Seconds between reminders that the engine has not responded.
 _REMINDER_INTERVAL = 3
 
 
 class PlanningCancelled(Exception):
-    """The user did not want to wait any more; nothing was sent."""
+    """The user stopped waiting; nothing was sent."""
 
 
 class WaitingForPlan(Prompt):
-    """The engine is being asked what a change would do. Keys go on to the page: nothing is asked of the user."""
+    """Shown while a change is planned against the engine. It needs no input, so keys still go to the page."""
 
     takes_keys = False
 
@@ -44,8 +44,10 @@ class WaitingForPlan(Prompt):
         self._cancelled = False
 
     async def result(self, work: Awaitable[T]) -> T:
-        """The answer; raises ``GivenUp`` where the user gave up or another engine is shown by now, and whatever the
-        work raises."""
+        """Awaits ``work`` and returns its result.
+
+        Raises ``PlanningCancelled`` if the user cancels or switches context, and propagates errors from ``work``.
+        """
         self._work = future = asyncio.ensure_future(work)
         self._underway.planned.append(self)
         showing = self._screen.start_task(self._show(), "waiting")
@@ -74,7 +76,7 @@ class WaitingForPlan(Prompt):
             elif pane.prompt is self:
                 pane.redraw()
             elif pane.is_open or screen.dialog.has_keys:
-                # An open question or line keeps its rows and its keys.
+                # Do not displace an open prompt or command line.
                 screen.hint(f"asking the engine for {cut_text(self._names, 30, 'm')} … {self._seconds} s")
             else:
                 pane.open(self)
@@ -106,8 +108,10 @@ class WaitingForPlan(Prompt):
 
 
 async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
-    """Says that a change was sent, for as long as the engine says nothing; ends by being cancelled. One that
-    ``takes_time`` is answered only when it is done; one of several parts says again and again how it stands."""
+    """Keeps reporting that a change was sent while the engine has not responded. Runs until cancelled.
+
+    A change that ``takes_time`` gets its response only when it is done. A multi-part change repeats its status.
+    """
     state = "under way" if takes_time else "no answer"
     seconds = 0
     while True:
@@ -120,8 +124,10 @@ async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:
-    """The status of a change in one row that begins with its object: ``title`` stands before a text that lacks
-    ``name``. Of a ``rollout`` it says where more is to be seen, if that fits into ``cells``."""
+    """Formats the status of a change as one row, prefixed with ``title`` unless the text contains ``name``.
+
+    For a ``rollout``, points to the rollouts page if that fits in ``cells``.
+    """
     named = text if name and name in text else f"{title}: {text}"
     more = f"{named.rstrip('.')}; :rollouts shows it"
     return more if rollout and width(more) + 2 <= cells else named

@@ -1,4 +1,4 @@
-"""The ``:`` line: typed in the last row, completions and what ``enter`` would do above it."""
+"""The ``:`` command line in the footer, with completions and a preview above it."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from tui.text.span import Line
 from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
-    # Imported when the first line is typed: not everybody types one, and starting is not free.
+    # Imported when the first command is typed, to keep startup fast.
     from tui.actions.line.command import LineContext
     from tui.actions.line.complete import Suggestion
     from tui.actions.line.history import CommandHistory
 
 
 def line_after_accept(suggestion: Suggestion) -> LineEdit:
-    """The line once a candidate is taken."""
+    """Returns the line that results from accepting a suggestion."""
     return LineEdit(suggestion.insert, suggestion.cursor) if suggestion.is_word else LineEdit.of(suggestion.insert)
 
 
@@ -42,7 +42,7 @@ class CommandPane(RowsAbove):
         self._edit: LineEdit | None = None
         self._candidates: tuple[Suggestion, ...] = ()
         self._prefill = ""
-        """The text that a key has put into the line."""
+        """Text that a key binding prefilled."""
         self._at = 0
         self._has_selection = False
         self._refused = ""
@@ -52,21 +52,19 @@ class CommandPane(RowsAbove):
         """Whether the line's verb has a form."""
         self._listed = CompletionCache()
         self._row: tuple[tuple[Key, ...], Snapshot | None] = ((), None)
-        """Rows that a line without a name is for, and the snapshot of when it was opened."""
+        """Default targets for a command without a name, and the snapshot from when the line was opened."""
 
     @property
     def is_open(self) -> bool:
-        """Tells whether a line is being typed."""
+        """Whether a command is being typed."""
         return self._edit is not None
 
     @property
     def text(self) -> str:
-        """Text of the line."""
         return self._edit.text if self._edit else ""
 
     @property
     def candidates(self) -> Sequence[Suggestion]:
-        """Candidates for completion."""
         return self._candidates
 
     @property
@@ -74,7 +72,7 @@ class CommandPane(RowsAbove):
         return self._screen.dnet.composer.history
 
     def open(self, text: str, *, refused: str = "") -> None:
-        """Begins with ``text`` in the line; ``refused`` says why it was not done."""
+        """Opens the line with ``text``; ``refused`` is the reason it was rejected, if any."""
         self._row = (self._screen.page.targets, self._screen.ctx.snapshot)
         self._command_history.reset()
         self._listed = CompletionCache()
@@ -86,14 +84,14 @@ class CommandPane(RowsAbove):
             self.redraw()
 
     def close(self) -> None:
-        """Gives the last row back to the keys."""
+        """Closes the line and restores the key hints in the footer."""
         self._edit = None
         self.hide()
 
     # Keys
 
     def key(self, event: events.Key) -> bool:
-        """Takes a key while open."""
+        """Handles a key. Returns ``False`` if the line is closed."""
         if self._edit is None:
             return False
         match event.key:
@@ -122,7 +120,7 @@ class CommandPane(RowsAbove):
         return True
 
     def paste(self, text: str) -> bool:
-        """Takes pasted text while open."""
+        """Handles pasted text. Returns ``False`` if the line is closed."""
         if self._edit is None:
             return False
         from tui.actions.line.pasted_file import save_pasted_compose
@@ -132,14 +130,14 @@ class CommandPane(RowsAbove):
         return True
 
     def _strip_prompts(self) -> None:
-        """Drops prompts and output that were copied along with commands; several commands stand behind each other."""
+        """Removes shell prompts and output that were pasted along with commands, leaving one command per line."""
         from tui.actions.line.docker_lines import separate
 
         edit = self._edit or LineEdit()
         commands = separate(edit.text)
         if isinstance(commands, str) or not commands:
             return
-        # Typing goes on behind a blank at the end.
+        # Keep a trailing space, so that typing can continue after it.
         text = "\n".join(commands) if "\n" in edit.text else edit.text[edit.text.find(commands[0]) :]
         if text != edit.text:
             behind = len(edit.text) - edit.cursor
@@ -172,7 +170,7 @@ class CommandPane(RowsAbove):
             self._set(line_after_accept(self._candidates[self._at]))
 
     def _create(self, suggestion: Suggestion) -> None:
-        """Opens the form of what is not there yet; the line comes back with its name, or as it was."""
+        """Opens the form for a missing object, then restores the line with the new name, or unchanged if cancelled."""
         from tui.screens.form.create_and_return import create_network
 
         before, row = self._edit or LineEdit(), self._row
@@ -186,7 +184,7 @@ class CommandPane(RowsAbove):
         create_network(self._screen, suggestion.creates, created, lambda: self._resume(before, row))
 
     def _resume(self, edit: LineEdit, row: tuple[tuple[Key, ...], Snapshot | None]) -> None:
-        """Goes on with a line where it was left."""
+        """Reopens the line in its earlier state."""
         self.open("")
         self._row = row
         self._set(edit)
@@ -199,7 +197,7 @@ class CommandPane(RowsAbove):
                 self._create(chosen)
                 return
             if chosen.is_word or (chosen.insert.endswith(" ") and chosen.insert.strip() != text.strip()):
-                # More belongs behind it: take it, and let that be typed.
+                # The command is incomplete: accept the suggestion and let the user type the rest.
                 self._set(line_after_accept(chosen))
                 return
             text = chosen.insert
@@ -239,12 +237,12 @@ class CommandPane(RowsAbove):
         )
 
     def _relisted(self) -> None:
-        """Completes the line once more when a kind has been listed, with the same candidate chosen."""
+        """Recomputes the completions after a kind has been listed, keeping the selection."""
         if self._edit is None:
             return
         at, chosen, refused = self._at, self._has_selection, self._refused
         self._set(self._edit)
-        # Why the line was refused stays until it is another one.
+        # The rejection reason stays until the line is edited.
         self._refused = refused
         self._at, self._has_selection = (at, chosen) if at < len(self._candidates) else (0, False)
         self.redraw()
@@ -280,15 +278,15 @@ class CommandPane(RowsAbove):
         self._preview = explain(edit.text, line_context) if edit.text.strip() else ("", True)
         self._error_span = (-1, -1) if self._preview[1] else error_span(edit.text, line_context)
         if edit.text == self._prefill and not self._preview[1] and not self._screen.readonly:
-            # What a key has put there is not wrong, but to be completed.
+            # Prefilled text is incomplete, not invalid.
             self._preview, self._error_span = ("Complete the line; enter runs it.", False), (-1, -1)
         if self._candidates and self._error_span[1] >= len(edit.text[: edit.cursor].rstrip()):
-            # A word being typed, or a flag that waits for its value, is not wrong yet.
+            # A word being typed, or a flag awaiting its value, is not an error yet.
             self._error_span = (-1, -1)
         self.redraw()
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Draws what ``enter`` would do, and the candidates."""
+        """Renders the candidates and the preview of what ``enter`` would do."""
         width, height = self._screen.size
         shown = CommandLineState(
             self.text, self._candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form
@@ -309,7 +307,7 @@ class CommandPane(RowsAbove):
         return [(row, "" if runs else "muted") for row in wrap(message, room, limit=2)] or [("", "")]
 
     def show_line(self, bar: Bar) -> None:
-        """Draws the line itself into the last row."""
+        """Draws the command line in the footer."""
         edit = self._edit
         if edit is None:
             return
@@ -325,7 +323,7 @@ class CommandPane(RowsAbove):
         bar.show([BarItem(row)], [BarItem(((note, "muted"),), drop=1)] if note else [], base="on_fieldf")
 
     def on_click(self, event: events.Click) -> None:
-        """A click takes a completion."""
+        """Accepts the clicked completion."""
         number = event.y - 1
         first = first_shown(CommandLineState(self.text, self._candidates, self._at, ()))
         if 0 <= number < MAX_COMPLETIONS and first + number < len(self._candidates):
@@ -334,22 +332,21 @@ class CommandPane(RowsAbove):
 
 
 class CompletionCache:
-    """Objects whose names complete a line, beside those that the list on screen keeps fresh: each kind is listed
-    once."""
+    """Objects for name completion that the current view does not track. Each kind is listed once."""
 
     def __init__(self) -> None:
         self._objects: dict[Kind, Mapping[str, Any]] = {}
         self._requested: set[Kind] = set()
 
     def merged_into(self, snapshot: Snapshot) -> Snapshot:
-        """The snapshot with them; a kind that it has itself is left alone."""
+        """Returns the snapshot with the cached objects added, except for kinds it already lists."""
         more: dict[str, Any] = {
             f"{kind.value}s": objects for kind, objects in self._objects.items() if kind not in snapshot.listed
         }
         return replace(snapshot, **more) if more else snapshot
 
     def request(self, kind: Kind, screen: ScreenUi, on_loaded: Callable[[], None]) -> None:
-        """Lists a kind in the background, once; ``told`` is called when it has come."""
+        """Lists a kind once, in the background, and then calls ``on_loaded``."""
         if kind not in self._requested:
             self._requested.add(kind)
             screen.start_task(self._load(kind, screen, on_loaded), f"{kind.value}s")
@@ -358,6 +355,6 @@ class CompletionCache:
         try:
             objects: list[Any] = list(await screen.cluster.engine.list(kind))
         except BackendError:
-            return  # a name can be typed all the same
+            return  # a name can still be typed
         self._objects[kind] = MappingProxyType({thing.key.id: thing for thing in objects})
         on_loaded()

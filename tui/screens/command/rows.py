@@ -1,4 +1,4 @@
-"""Rows above the ``:`` line: candidates, what ``enter`` would do, the mistake in the line. Pure."""
+"""Renders the rows above the ``:`` line: candidates, preview and error marker. Pure."""
 
 from __future__ import annotations
 
@@ -21,22 +21,22 @@ MAX_COMPLETIONS = 6
 
 
 class CommandLineState(Struct, frozen=True):
-    """State of the ``:`` line, as its rows show it."""
+    """State of the ``:`` line for rendering."""
 
     text: str
     candidates: Sequence[Suggestion]
     at: int
-    """The candidate that would be taken."""
+    """Index of the selected candidate."""
     preview: Sequence[tuple[str, str]]
-    """Rows about the line, each with its style."""
+    """Preview or error rows, as (text, style)."""
     error_span: tuple[int, int] = (-1, -1)
-    """Mistake in the line, as offsets."""
+    """Start and end offsets of the error in the line."""
     form: bool = False
     """Whether the line can be opened in a form."""
 
 
 def first_shown(state: CommandLineState) -> int:
-    """Number of the first candidate that has a row."""
+    """Returns the index of the first visible candidate."""
     return (
         max(0, min(state.at - MAX_COMPLETIONS + 1, len(state.candidates) - MAX_COMPLETIONS))
         if state.at >= MAX_COMPLETIONS
@@ -45,8 +45,7 @@ def first_shown(state: CommandLineState) -> int:
 
 
 def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line, str]]:
-    """All rows with the style below each; the line itself stands under the last one. ``room`` are the cells that the
-    line has."""
+    """Returns the rows above the command line, each with its background style. ``room`` is the line's width."""
     first = first_shown(state)
     visible = state.candidates[first : first + MAX_COMPLETIONS]
     title = visible[0].title if visible else "Commands"
@@ -75,7 +74,7 @@ def _hints(state: CommandLineState, cells: int) -> Line:
 
 
 def marker_row(state: CommandLineState, room: int) -> Line:
-    """Points down at what is wrong; empty where that is not known, or has scrolled out at the left."""
+    """Returns the row that points at the error; empty if its position is unknown or scrolled out of view."""
     start, end = state.error_span
     if start < 0:
         return ()
@@ -115,7 +114,7 @@ def _row(suggestion: Suggestion, text: str, names: int, cells: int, selected: bo
 
 
 def _highlight_match(shown: str, typed: str, selected: bool) -> Line:
-    """A candidate with what is typed of it in accent, wherever in it that stands."""
+    """Returns a candidate with the typed substring highlighted."""
     at = shown.lower().find(typed.lower()) if typed else -1
     rest = "strong bold" if selected else ""
     if at < 0:
@@ -125,7 +124,7 @@ def _highlight_match(shown: str, typed: str, selected: bool) -> Line:
 
 
 def typed_row(edit: LineEdit, ghost: str, room: int, error_span: tuple[int, int]) -> Line:
-    """The line itself with its cursor; ``ghost`` is what the candidate would add to it."""
+    """Renders the line with its cursor; ``ghost`` is the text that the selected candidate would append."""
     before, at, after = edit.parts
     typed, before = before, before[-room:]
     return line(
@@ -139,7 +138,7 @@ def typed_row(edit: LineEdit, ghost: str, room: int, error_span: tuple[int, int]
 
 
 def _marked(part: str, offset: int, error_span: tuple[int, int]) -> Line:
-    """A part of the line, beginning at ``offset`` of it; what is wrong in it is shown as such."""
+    """Styles the part of the line that starts at ``offset``, underlining the error."""
     start, end = (max(0, min(len(part), position - offset)) for position in error_span)
     if error_span[0] < 0 or start >= end:
         return ((part, "strong bold"),)

@@ -1,4 +1,4 @@
-"""Concurrent changes of an edited object: merged, or both versions side by side in a box to choose between."""
+"""Resolves concurrent changes to an edited object, by merging or by letting the user choose in a dialog."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from tui.tables.spec import RenderContext
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 
-#: Automatic updates of an edit after concurrent changes that touch no field of it.
+#: Maximum number of automatic rebases onto concurrent changes that touch none of the edited fields.
 _MAX_REBASES = 3
 
 
 def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send: Callable[[], None]) -> None:
-    """Merges a form with a concurrent change and sends it again; asks where both changed the same value."""
+    """Merges a form with a concurrent change and resends it. Asks the user if both changed the same value."""
     merged = merge(form, outcome)
     if merged is None:
         screen.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
@@ -145,7 +145,7 @@ class ConflictDialog(Dialog):
     def press(self, key: str, character: str | None) -> bool:
         action = self._screen.keymap.own.find(key, ("conflict",))
         steps = action is not None and action.id in ("conflict.down", "conflict.up")
-        # The form's key for sending opened this: pressed twice, it must not send a merge that nobody has looked at.
+        # The form's send key opened this dialog; a double press must not send a merge that nobody has reviewed.
         unseen = action is not None and action.id == "conflict.send" and not self._conflicts
         if action is None or unseen or (steps and not (self._conflicts and self.at == 0)):
             return False
@@ -163,7 +163,7 @@ class ConflictDialog(Dialog):
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        """Its actions by id."""
+        """Actions by ID."""
         return {
             "conflict.down": lambda: self._step(1),
             "conflict.up": lambda: self._step(-1),

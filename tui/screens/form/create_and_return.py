@@ -1,4 +1,4 @@
-"""Creates a network from where its name was typed, and returns there."""
+"""Opens the form for a new network from wherever its name was typed, and returns there afterwards."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ class CreateAndReturn:
 
     screen: ScreenUi
     location: Location
-    """The form, with the docker command that fills it."""
+    """Location of the form, including the Docker command that fills it."""
     created: Callable[[str], None]
-    """Called with the network's name after the return."""
+    """Called with the network's name after returning."""
     cancelled: Callable[[], None]
-    """Called after a return without a network."""
+    """Called after returning without creating a network."""
     origin: Location | None = None
     form: Form | None = None
     """Set once the form is open."""
     draft: Values = field(default_factory=dict)
-    """An older draft that the line replaced in the form."""
+    """An earlier draft that the command replaced in the form."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Recognizes its form, and gives up when another one is opened."""
+        """Attaches to its form when that opens; gives up if a different form opens."""
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
             send = self.screen.keymap.key("form.send")
@@ -41,7 +41,7 @@ class CreateAndReturn:
             self.closed()
 
     def closed(self) -> None:
-        """Forgets the way back when the form was left without a network."""
+        """Abandons the return if the form was left without creating a network."""
         if self.form is None or self.screen.nav.location.view == "help":
             return
         self.screen.create_and_return = None
@@ -49,7 +49,7 @@ class CreateAndReturn:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Returns with the new network; ``False`` where the way back leads elsewhere."""
+        """Returns to the origin with the new network; ``False`` if going back would lead elsewhere."""
         if self.screen.nav.parent() != self.origin:
             return False
         self.screen.create_and_return = None

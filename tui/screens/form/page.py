@@ -1,4 +1,4 @@
-"""The page of a form: sections left, fields, the state of the cluster right, the equal docker command below."""
+"""The form page: sections on the left, fields, cluster state on the right, and the equivalent command below."""
 
 from __future__ import annotations
 
@@ -54,9 +54,9 @@ from tui.widgets.rule import TitleRule, VLine
 if TYPE_CHECKING:
     from tui.screens.change.flow import ChangeFlow
 
-#: Kinds whose changes judge the form anew; those of tasks wait for the next key.
+#: Kinds whose changes trigger revalidation. Task changes wait for the next key press.
 _VALIDATED_KINDS = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.SECRET, Kind.CONFIG, Kind.VOLUME, Kind.IMAGE})
-#: Seconds from a key to writing the draft to disk.
+#: Seconds from a key press until the draft is saved.
 SAVE_AFTER = 0.5
 #: Minimum width for sections and right column beside the fields.
 THREE_COLUMN_WIDTH = 120
@@ -68,23 +68,26 @@ _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 
 
 class FormPage(OwnKeysPage):
-    """Shows the form of a place: its argument is the form's id and a docker command that fills it, its scope the edited
-    object. Drafts are written to disk after each key, so that a lost SSH session loses nothing."""
+    """Shows the form of a location.
+
+    The location's argument holds the form ID and a Docker command that fills it; its scope is the edited object. Drafts
+    are saved after each key press, so that a dropped SSH session loses nothing.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__("form")
         self.location = location
         self.form: Form | None = None
         self.drafts: dict[DraftKey, Form] = {}
-        """Forms left during this run."""
+        """Unsent forms that the user left during this run."""
         self.stored = Drafts(None)
         """Drafts on disk."""
         self._key: DraftKey = ("", "", ())
         self._ctx: RenderContext | None = None
         self._restoring: StoredDraft | None = None
-        """A draft from disk, until the edited object is read."""
+        """A draft from disk, held until the edited object has loaded."""
         self._waiting: Request | None = None
-        """A pasted update line, until the edited object is read."""
+        """A pasted update command, held until the edited object has loaded."""
         self._saving: Timer | None = None
         self._warned = False
         """True once the user was told that drafts cannot be saved."""
@@ -149,7 +152,7 @@ class FormPage(OwnKeysPage):
         self.load_data()
 
     def _restore(self, current: Form) -> None:
-        """Fills in the draft from disk and goes to a secret that has to be typed again."""
+        """Restores the draft from disk and focuses a secret that must be re-entered."""
         draft, self._restoring = self._restoring, None
         if draft is None:
             return
@@ -159,7 +162,7 @@ class FormPage(OwnKeysPage):
             current.go(name)
 
     def load_data(self, *, reload: bool = False) -> None:
-        """Asks the engine for the form's data."""
+        """Requests the form's data from the engine."""
         if self.form is not None and self.form.spec.gather is not None:
             self.ui.start_task(self._gather(self.form), "form")
         elif reload:
@@ -181,7 +184,7 @@ class FormPage(OwnKeysPage):
             await self._open_editor(current)
 
     def frame(self, frame: Frame) -> None:
-        """Judges the form anew after changes of the cluster."""
+        """Revalidates the form after cluster changes."""
         self._ctx = frame.ctx
         if self.form is None:
             return
@@ -198,7 +201,7 @@ class FormPage(OwnKeysPage):
             self.ui.create_and_return.closed()
 
     def adapt(self, shape: Layout) -> None:
-        """Draws the form at another size."""
+        """Redraws the form for a new layout."""
         super().adapt(shape)
         self._show()
 
@@ -213,7 +216,7 @@ class FormPage(OwnKeysPage):
         self.form = None
 
     def save_draft(self) -> None:
-        """Writes the draft to disk, or deletes that of an untouched form."""
+        """Writes the draft to disk, or deletes it if the form is untouched."""
         if self._saving is not None:
             self._saving.stop()
             self._saving = None
@@ -234,7 +237,7 @@ class FormPage(OwnKeysPage):
 
     @property
     def unsent_warning(self) -> str:
-        """Tells what becomes of an unsent form on quitting; empty without one."""
+        """Message about what happens to an unsent form on quit; empty if there is none."""
         current = self.form
         if current is None or current.sending or not current.touched:
             return ""
@@ -249,12 +252,12 @@ class FormPage(OwnKeysPage):
 
     @property
     def pane(self) -> str:
-        """Typing has all keys."""
+        """The form pane, which receives all keys."""
         return "form"
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """The modes of the form."""
+        """The form's active key modes."""
         if self.form is None:
             return ()
         return (*(("form.checks",) if self._side_only and not self.wide else ()), *modes(self.form))
@@ -281,7 +284,7 @@ class FormPage(OwnKeysPage):
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        """Its actions by id."""
+        """Actions by ID."""
         current = self.form
         if current is None:
             return {}
@@ -303,11 +306,11 @@ class FormPage(OwnKeysPage):
         }
 
     def type_key(self, key: str, character: str | None) -> bool:
-        """Types; takes all keys but ``escape``."""
+        """Types into the form; consumes every key except ``escape``."""
         return self.form is not None and (type_key(self.form, key, character) or key != "escape")
 
     def after_key(self) -> None:
-        """Draws the form, opens the one of a network to be created, and saves the draft soon."""
+        """Opens the form for a requested new network, redraws, and schedules saving the draft."""
         current = self.form
         if current is not None and current.to_create is not None:
             self._create(current)
@@ -327,7 +330,7 @@ class FormPage(OwnKeysPage):
         create_network(self.ui, suggestion.creates, created)
 
     def footer(self, width: int) -> Line | None:
-        """Returns the keys of forms but those that show a column or section that is visible anyway."""
+        """Returns the form's key hints, except those that reveal a column or section that is already visible."""
         current = self.form
         if current is None:
             return None
@@ -347,7 +350,7 @@ class FormPage(OwnKeysPage):
         (self.side if self.wide or self._side_only else self.fields).move(step)
 
     async def _open_editor(self, current: Form) -> None:
-        """Lends the terminal to the user's own editor, with the text of the form."""
+        """Opens the form's text in the user's editor."""
         from tui.terminal.editor import EditorError, edit_text  # seldom needed
 
         field = current.text_field
@@ -385,7 +388,10 @@ class FormPage(OwnKeysPage):
         return True
 
     def fill_line(self, text: str) -> bool:
-        """Fills this form, or that of the line's verb. ``False`` where the text is no docker command."""
+        """Fills this form, or the form for the command's verb.
+
+        Returns ``False`` if the text is not a Docker command.
+        """
         current, screen = self.form, self.ui
         pasted = pasted_line(text, current.environment if current is not None else None)
         if current is None or pasted is None:
@@ -414,7 +420,7 @@ class FormPage(OwnKeysPage):
         return True
 
     def _fill_edit(self, current: Form, request: Request) -> bool:
-        """Applies an update line to an edit of the same object, once that is read."""
+        """Applies an update command to an edit of the same object, once that has loaded."""
         edit = current.spec.edit
         if edit is None or edit.fill is None or edit.key_of is None:
             return False
@@ -436,7 +442,7 @@ class FormPage(OwnKeysPage):
         self.ui.hint(f"{what}; {self.ui.keymap.key('form.as-read')} undoes it")
 
     def copy_line(self) -> None:
-        """Copies the equal docker command."""
+        """Copies the equivalent Docker command."""
         text = self.form.validation.line if self.form is not None else ""
         if text:
             self.ui.copy(text, "the docker command")
@@ -444,12 +450,12 @@ class FormPage(OwnKeysPage):
             self.ui.hint("there is no docker command yet")
 
     def edit_as_text(self) -> None:
-        """Opens the equal docker command in the command line."""
+        """Opens the equivalent Docker command in the command line."""
         if self.form is not None and self.form.validation.line:
             self.ui.edit_command(self.form.validation.line)
 
     def start_over(self) -> None:
-        """Empties the form, or resets it to what was read."""
+        """Resets the form to its initial values."""
         current = self.form
         if current is not None:
             current.fill(current.initial_values)
@@ -494,7 +500,7 @@ class FormPage(OwnKeysPage):
             )
 
     def _ended(self, flow: ChangeFlow, view: FormView, scope: tuple[Key, ...]) -> None:
-        """Plans what follows of it, and asks, unless another cluster is shown by now."""
+        """Plans the follow-up change, if any, unless the context has been switched."""
         following = view.spec.follow_up(view)
         if following is not None and self.ui.change_flow is flow:
             flow.request(following, scope)
@@ -504,7 +510,7 @@ class FormPage(OwnKeysPage):
         self._show()
 
     def _refused(self, current: Form, message: str, flag: str, original: str) -> None:
-        """Shows the error at its field, with the engine's own words where ours lack them."""
+        """Shows the error at its field, adding the engine's original error if the message omits it."""
         current.sending = False
         bare = _RPC.sub("", original).strip().rstrip(".").lower()
         engine = f"the engine: {original}" if original and bare not in message.lower() else ""
@@ -624,7 +630,7 @@ class FormPage(OwnKeysPage):
         self.equal.show([*rows, button_row(current, self.ui.session.mark, width)])
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
-        """Draws the form at another width."""
+        """Redraws the form for the new width."""
         message.stop()
         self._show()
 
@@ -664,7 +670,7 @@ def _foot(current: Form, cells: int) -> list[Line]:
 
 
 def regions(width: int, height: int) -> dict[str, Region]:
-    """Returns the layout: three columns, or the fields alone; below them the docker command and the button."""
+    """Returns the layout: three columns or only the fields, with the Docker command and the button below."""
     foot = 7 if height >= SPACIOUS_HEIGHT else 5 if height >= 16 else 3
     body = max(1, height - foot - 1)
     equal = {

@@ -1,4 +1,4 @@
-"""The box that asks before a machine joins for which a check failed."""
+"""Dialog that confirms joining a machine that failed a check."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tui.text.span import BLANK, Line
 
 
 class JoinAnyway(Dialog):
-    """Cancel has the focus."""
+    """Confirmation dialog; Cancel has the focus."""
 
     docked = False
     tone = "warn"

@@ -1,4 +1,4 @@
-"""The page of machines that are to join: typed, checked, joined. ``backends.joining.join_queue`` does the work."""
+"""Page for entering, checking and joining machines. ``backends.joining.join_queue`` does the work."""
 
 from __future__ import annotations
 
@@ -32,28 +32,27 @@ if TYPE_CHECKING:
 
 
 class JoinPage(OwnKeysPage, FactsPage):
-    """While a machine is typed all keys go to that line, else they are those of the list. The list is kept as long as
-    the session lasts."""
+    """Keys go to the input line while a machine is being typed, else to the list, which lasts for the session."""
 
     MARGIN = 0
     NEEDS = frozenset({Kind.NODE, Kind.ENGINE})
-    """The nodes and their engines: ports are tried with those that are reached."""
+    """Nodes and their engines: ports are tested against the reachable ones."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
         self._session: Session | None = None
         self.queue: JoinQueue | None = None
-        """The machines; ``None`` where nothing can join from here."""
+        """The join candidates; ``None`` if machines cannot be joined from here."""
         self._unavailable = ""
         """Reason why machines cannot join from here."""
         self._at = 0
         self._edit: LineEdit | None = LineEdit()
-        """The machine being typed; ``None`` while the list has the keys."""
+        """The machine being typed; ``None`` while the list has focus."""
         self._problem = ""
         self._announced: dict[int, str] = {}
-        """Standing of each machine when it was last told in a message."""
+        """Last announced status of each machine."""
         self._first = 0
-        """The line of the first machine."""
+        """Line number of the first machine."""
 
     @property
     def _rows(self) -> tuple[JoinCandidate, ...]:
@@ -64,10 +63,10 @@ class JoinPage(OwnKeysPage, FactsPage):
         rows = self._rows
         return rows[min(self._at, len(rows) - 1)] if rows else None
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """The list as it was left; the place's argument is a machine to add."""
+        """Shows the list as it was left; the location's argument is a machine to add."""
         self.location, self._ctx = location, ctx
         session = self.ui.session
         if session is not self._session:
@@ -95,12 +94,12 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._unavailable = f"{error} {error.hint}".strip()
 
     def _pending(self) -> tuple[str, ...]:
-        """Names of the machines whose join has no result yet, for row 0."""
+        """Returns the names of the machines whose join has no result yet, for the header."""
         same = self._session is self.ui.session
         return tuple(row.name for row in self.queue.pending) if same and self.queue is not None else ()
 
     def _changed(self) -> None:
-        """Something was found out; a join that ended is told once, also on other pages."""
+        """Redraws after a change, and announces each finished join once, even on other pages."""
         for row in self._rows:
             if row.progress is not None and self._announced.get(row.id) != row.status:
                 self._announced[row.id] = row.status
@@ -114,13 +113,13 @@ class JoinPage(OwnKeysPage, FactsPage):
             screen.show_message(message)
             screen.cluster.refresh()
         elif screen.page is self:
-            return  # it is there to be read
+            return  # already visible on this page
         elif row.status == "failed":
             screen.show_message(f"{row.name} did not join: {message} {hint}".strip(), bad=True)
         elif row.status in ("pending", "gave up"):
             screen.show_message(f"{row.name}: {message} :join shows the options.", bad=True)
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def pane(self) -> str:
@@ -131,7 +130,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         return False
 
     def expects_question(self, question: Question) -> bool:
-        """True for questions of SSH about a machine that was typed here, or a hop on the way to it."""
+        """True for SSH prompts about a machine that was entered here, or about one of its jump hosts."""
         hosts = {login.rpartition("@")[2] for login in (self.queue.checking if self.queue is not None else ())}
         about = f"{question.what} {question.wanted_by} {question.via}"
         return any(host and host in about for host in hosts)
@@ -172,7 +171,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         return self._edit is not None and self.queue is not None
 
     def wants(self, action: ActionSpec) -> bool:
-        """Without a row, or a command of that number, digits are views."""
+        """Digit keys switch views unless the current row has a fix with that number."""
         row = self._row
         if action.mode == "join.mend":
             return row is not None and int(action.id.rpartition("-")[2]) <= len(fixes(row))
@@ -209,7 +208,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         self.ui.focus_moved()
 
     def paste(self, text: str) -> bool:
-        """A pasted machine, or several with a line or a blank between them."""
+        """Pastes one machine, or adds several that are separated by whitespace."""
         if self._edit is None or is_docker_text(text):
             return False
         hosts = text.split()
@@ -240,7 +239,7 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._edit = LineEdit.of(f"{user}@{suggestions[0]}" if user else suggestions[0])
 
     def _suggestions(self) -> tuple[str, ...]:
-        """Hosts of ssh_config that begin as what is typed."""
+        """Returns the ssh_config hosts that start with the typed text."""
         if self.queue is None or self._edit is None:
             return ()
         typed = self._edit.text.rpartition("@")[2]
@@ -259,7 +258,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         self._edit = LineEdit()
 
     def _add(self, text: str) -> bool:
-        """Adds ``[USER@]HOST [worker|manager]``; whether that is a machine."""
+        """Adds ``[USER@]HOST [worker|manager]``; returns whether it was valid."""
         if self.queue is None:
             return False
         role = "worker"
@@ -302,7 +301,7 @@ class JoinPage(OwnKeysPage, FactsPage):
             self.ui.copy(fixes(self._row)[number - 1], "the command")
 
     def _join(self) -> None:
-        """Joins all that are ready; else the one under the cursor, where a person says so."""
+        """Joins all ready machines, or the one under the cursor after confirmation if its checks failed."""
         queue, row, screen = self.queue, self._row, self.ui
         if queue is None or row is None:
             return
@@ -346,7 +345,7 @@ class JoinPage(OwnKeysPage, FactsPage):
             self.view.reveal(cursor)
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
-        """A click on a machine puts the cursor there."""
+        """Moves the cursor to the clicked machine."""
         message.stop()
         at = message.index - self._first
         if 0 <= at < len(self._rows):

@@ -1,4 +1,4 @@
-"""``:tokens``: join tokens and the unlock key, one at a time and for half a minute; rotated, copied."""
+"""``:tokens``: shows join tokens and the unlock key, one at a time for half a minute; also copies and rotates them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _ROTATES = {
 
 
 class TokensPage(OwnKeysPage, FactsPage):
-    """A secret is asked for when it is to be seen, and dropped when it hides."""
+    """A secret is fetched only when it is shown, and discarded when it is hidden."""
 
     TITLE = "Swarm tokens"
     NEEDS = frozenset({Kind.NODE})
@@ -106,7 +106,7 @@ class TokensPage(OwnKeysPage, FactsPage):
         self.ui.change(command_line("docker swarm update", "--autolock=false" if on else "--autolock"), targets=())
 
     async def _fetch(self, which: str, *, copy: bool) -> None:
-        """Asks for a secret, to be shown or copied."""
+        """Fetches a secret to show or copy it."""
         screen, ctx = self.ui, self._ctx
         path = "/swarm/unlockkey" if which == UNLOCK else "/swarm"
         try:

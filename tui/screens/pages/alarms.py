@@ -1,4 +1,4 @@
-"""``:alarms``: what rang and what became of it, above the rules."""
+"""``:alarms``: the alarms that fired and their state, above the rules."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ from tui.widgets.rule import TitleRule
 if TYPE_CHECKING:
     from backends.state.alarms import Alarm
 
-#: Rows that the list keeps at least.
+#: Minimum height of the list.
 _MIN_LIST_ROWS = 5
 HOUR = 3600.0
 _MUTE_DURATIONS = ("until it is over", "for 1 hour")
 
 
 class AlarmsPage(ListPage):
-    """List that follows the alarms of the session."""
+    """Live list of the session's alarms."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, alarms_table(lambda: self.ui.alarms.state), "alarms")
@@ -55,7 +55,7 @@ class AlarmsPage(ListPage):
         return self.shape.events > 1
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """The rules below the list, where that keeps some rows."""
+        """Places the rules below the list if enough rows remain for it."""
         regions = super().regions(width, height)
         area = regions.get("list")
         if area is not None and self.is_attached:
@@ -78,7 +78,7 @@ class AlarmsPage(ListPage):
         return self._sync_alarms() or super().tick(now)
 
     def _sync_alarms(self) -> bool:
-        """Shows alarms that have changed."""
+        """Redraws if the alarms have changed, and returns whether they had."""
         state = self.ui.alarms.state
         if self.ctx is None or state is self._seen:
             return False
@@ -132,7 +132,7 @@ class AlarmsPage(ListPage):
             self.ui.hint("no alarm is open")
 
     def silence(self, alarms: Sequence[Alarm], until: float | None, message: str) -> None:
-        """Mutes alarms until a time, else until they are over."""
+        """Mutes alarms until the given time or, if that is ``None``, until they resolve."""
         watch = self.ui.alarms
         for alarm in alarms:
             watch.state = mute(watch.state, alarm, until)
@@ -141,7 +141,7 @@ class AlarmsPage(ListPage):
 
 
 class MutePrompt(Prompt):
-    """For how long an alarm is to be silent."""
+    """Asks how long to mute an alarm."""
 
     def __init__(self, page: AlarmsPage, alarm: Alarm) -> None:
         self._page, self._alarm = page, alarm

@@ -1,4 +1,4 @@
-"""Page of a command on all replicas of a service, or on all nodes: the answers side by side."""
+"""Runs a command on all replicas of a service, or on all nodes, and compares the output."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ from tui.text.span import BLANK, Line, line
 
 #: Characters that need a shell.
 _SHELL = frozenset("|&;<>$`*?(){}[]~#\\'\"\n")
-#: Seconds that a command may take on a node.
+#: Timeout of a command on a node, in seconds.
 COMMAND_TIMEOUT = 30.0
-#: Seconds that the tasks of the service are waited for.
+#: Seconds to wait for the service's tasks to be listed.
 LIST_TIMEOUT = 5.0
 
 
 class AllPage(FactsPage):
-    """Its scope is the service, or empty for all nodes; its argument the command. It runs when it is opened."""
+    """Runs the command in its argument when opened. Its scope is the service, or empty for all nodes."""
 
     TITLE = "run on all"
 
@@ -44,7 +44,7 @@ class AllPage(FactsPage):
         self._run_task: asyncio.Task[None] | None = None
         self._differing = False
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         """Runs the command, unless its results are already here."""
@@ -53,7 +53,7 @@ class AllPage(FactsPage):
             self._run()
 
     def close(self) -> None:
-        """Lets the command run on: its answers are there when the page is opened again."""
+        """Leaves the command running, so that its results are there when the page is reopened."""
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         match name:
@@ -95,7 +95,7 @@ class AllPage(FactsPage):
         return command_line("dnet-tui exec --all", self._target_name(), "--", *split_command(self.location.argument))
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Number of answers, and of different ones."""
+        """Returns the number of responses and of distinct outputs."""
         if self.location.filter:
             return super().title_counts(ctx)
         responses = executed_results(self._results)
@@ -106,7 +106,7 @@ class AllPage(FactsPage):
         return line((summary, "warn" if len(responses) < total and self._run_task is None else ""), variants)
 
     def title(self, ctx: RenderContext) -> Line:
-        """Of a service its path; of nodes where one is."""
+        """Returns the breadcrumb of the service, or of the nodes."""
         if self.location.scope:
             return super().title(ctx)
         return (("Nodes", "muted"), (" › ", "line"), ("run on all", ""))
@@ -189,7 +189,7 @@ class AllPage(FactsPage):
 
 
 async def wait_for_tasks(cluster: Cluster, key: Key) -> None:
-    """Waits, for a while, until the tasks of a service are listed: they say where replicas run."""
+    """Waits, with a timeout, until a service's tasks are listed, since they locate its replicas."""
     updated = asyncio.Event()
     unsubscribe = cluster.subscribe(lambda _: updated.set())
     try:
@@ -198,20 +198,20 @@ async def wait_for_tasks(cluster: Cluster, key: Key) -> None:
                 updated.clear()
                 await updated.wait()
     except TimeoutError:
-        pass  # those whose containers are known are asked all the same
+        pass  # still run on the replicas whose containers are known
     finally:
         unsubscribe()
 
 
 def split_command(command: str) -> list[str]:
-    """The words of a command; one that only a shell understands is given to ``sh``."""
+    """Splits a command into arguments, or wraps it in ``sh -c`` if it needs a shell."""
     if any(character in _SHELL for character in command):
         try:
             parts = shlex.split(command)
         except ValueError:
             parts = []
         quoted = quoting.join(parts) if parts else ""
-        # Quotes alone need no shell: what is left is plain words.
+        # Quoting alone needs no shell.
         if parts and quoted == command:
             return parts
         return ["sh", "-c", command]

@@ -1,4 +1,4 @@
-"""Packets of containers as they come, and the file that they are saved to."""
+"""Live packet capture of containers, saved to a pcap file."""
 
 from __future__ import annotations
 
@@ -30,17 +30,19 @@ from tui.text.ago import duration, plural
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 
-#: Seconds between two pictures at least, and how much of the time they may take: keys come first.
+#: Minimum seconds between redraws, and the maximum share of time spent drawing, so that keys stay responsive.
 _REDRAW_INTERVAL, _MAX_DRAW_SHARE = 0.2, 0.1
-#: Pages from which one comes back: the capture goes on meanwhile.
+#: Pages on which the capture keeps running, since the user will come back from them.
 _KEEP_RUNNING_ON = frozenset({"capture", "help", "trace"})
-#: Seconds to wait until it is known where containers run.
+#: Seconds to wait for the containers' nodes to become known.
 _LOCATE_TIMEOUT = 10.0
 
 
 class CapturePage(ListPage):
-    """List of packets, the newest last: it follows them while the cursor is there. Leaving the page ends the capture,
-    and keeps the file."""
+    """List of packets, newest last, that follows new packets while the cursor is at the end.
+
+    Leaving the page stops the capture and keeps the file.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, capture_table(self._packets, lambda: self.capture), "capture")
@@ -48,7 +50,7 @@ class CapturePage(ListPage):
         self._work: asyncio.Task[None] | None = None
         self._problem = ""
         self._frozen: tuple[Packet, ...] | None = None
-        """The packets that stay while others come: somebody looks at them."""
+        """The packets shown while the list is frozen; ``None`` while it follows."""
         self._paused = self._plain = False
         self._drawn, self._next, self._opened = -1, 0.0, 0.0
         self._acts |= {
@@ -74,7 +76,7 @@ class CapturePage(ListPage):
         )
         return [one for one in packets if self._plain or one.what != "ack"]
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         previous, self.location = self.location, location
@@ -106,14 +108,14 @@ class CapturePage(ListPage):
         return not self.table.keys or self.table.cursor_key in (None, self.table.keys[-1])
 
     def _at_newest(self, change: Callable[[], None]) -> None:
-        """Changes which packets are shown; the cursor stays on the newest where it is there."""
+        """Applies a change to the shown packets, keeping the cursor on the newest if it was there."""
         newest = self._newest
         change()
         if newest and self.table.keys:
             self.table.move_to(self.table.keys[-1])
 
     def close(self) -> None:
-        """Ends it, unless somebody only looks aside."""
+        """Stops the capture, unless the user has only switched to a related page."""
         if self.ui.nav.location.view not in _KEEP_RUNNING_ON:
             self._stop_capture()
 
@@ -135,7 +137,7 @@ class CapturePage(ListPage):
     # The capture
 
     def _start_capture(self) -> None:
-        """Begins once it is known where the containers run."""
+        """Starts capturing once the containers' nodes are known."""
         if self._work is not None or self._problem:
             return
         snapshot = self.ui.cluster.snapshot
@@ -146,7 +148,7 @@ class CapturePage(ListPage):
             self.show_state()
 
     async def _run(self, node_ids: Collection[str]) -> None:
-        """Captures once it is known how the nodes are entered."""
+        """Sets up access to the nodes and runs the capture."""
         cluster, keys = self.ui.cluster, self._keys
         names = [short_name(cluster.snapshot, key) for key in keys]
         if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1):
@@ -160,7 +162,7 @@ class CapturePage(ListPage):
         self._redraw(True)
 
     def _next_file(self, capture: Capture, path: str, names: Sequence[str]) -> None:
-        """Saves from now on to ``path``, else to a name made of what is captured."""
+        """Switches the output to ``path``, or else to a file named after the captured containers."""
         path = expand(path) or str(new_path(f"{'-'.join(names[:2])}.pcap", self.ui.session.clock()))
         try:
             capture.write_to(PcapFile(path, DEFAULT_FILE_MIB << 20))
@@ -168,7 +170,7 @@ class CapturePage(ListPage):
             self.ui.show_message(f"{error} {error.hint}".strip(), bad=True)
 
     def _changed(self) -> None:
-        """Packets came, or it is known what became of some."""
+        """Redraws, rate-limited, when packets arrive or their delivery status becomes known."""
         now = time.perf_counter()
         if not self.display:
             self.close()
@@ -177,7 +179,7 @@ class CapturePage(ListPage):
             self._next = now + max(_REDRAW_INTERVAL, (time.perf_counter() - now) / _MAX_DRAW_SHARE)
 
     def _redraw(self, force: bool = False) -> None:
-        """Draws what is new; the cursor stays on the newest packet until it is moved."""
+        """Draws new packets. The cursor follows the newest until the user moves it."""
         capture, ctx, table = self.capture, self.ctx, self.table
         if capture is None or ctx is None:
             return
@@ -208,7 +210,7 @@ class CapturePage(ListPage):
             return line((f"stopped, {newer:,} newer   ", "warn"), resume_hint)
         return line((f"{plural(total, 'packet')} in {duration(max(1.0, ctx.now - capture.since))}", "muted"))
 
-    # Acts
+    # Actions
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if name != "capture-file":
@@ -228,7 +230,7 @@ class CapturePage(ListPage):
         self._redraw(True)
 
     def _trace(self) -> None:
-        """From the caller of a connection to the called one, whichever of them sent the packet."""
+        """Traces from the connection's client to its server, whichever of them sent the packet."""
         packet: Packet | None = self.table.cursor_row
         if packet is None or packet.head.protocol not in ("tcp", "udp"):
             self.ui.hint("only connections are traced")

@@ -1,4 +1,4 @@
-"""The list of docker contexts, as a table like any other."""
+"""Table of Docker contexts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.text.span import Line
 
 
 def contexts_table(composer: SessionFactory) -> TableSpec[ContextRow]:
-    """Rows are asked of the composer each time they are projected, so that a new context is seen."""
+    """Returns the table spec. Rows are reloaded on every projection, so that new contexts appear."""
 
     def rows(_snapshot: Snapshot, _location: Location) -> list[ContextRow]:
         return list(composer.contexts())

@@ -24,8 +24,11 @@ _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.
 
 
 class DescribePage(InspectPage):
-    """Its place's last step is the object. Of a container the engine is asked for what its listing leaves out, of a
-    config for its content: that is what is copied and saved."""
+    """Describes the last object of its scope.
+
+    A container is inspected for the details that its listing omits. A config is inspected for its content, which is
+    then what gets copied and saved.
+    """
 
     TITLE = "describe"
 
@@ -75,7 +78,7 @@ class DescribePage(InspectPage):
         return GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """True if a kind was listed on every node where the object may be: of a container where its task runs."""
+        """Returns whether a kind has been listed on every node that may hold the object (a container's task's node)."""
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:
             return False
@@ -89,7 +92,7 @@ class DescribePage(InspectPage):
 
     @property
     def interest(self) -> Interest:
-        """The object, whatever list was on screen before; of a task also its container."""
+        """Requests the object regardless of the previous list, and a task's container."""
         base = super().interest
         kinds, services = base.kinds, base.services
         for key in self.targets:

@@ -1,4 +1,4 @@
-"""``:df``: what takes room on every node, measured when the page is opened."""
+"""``:df``: disk usage of every node, measured when the page opens."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class DiskPage(ListPage):
-    """List that is asked for once: engines measure every volume for it."""
+    """Disk usage list. It is not polled, because the engines measure every volume for it."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, disk_table(lambda: self._uses), "disk")

@@ -1,4 +1,4 @@
-"""``:doctor``: what is wrong with the networks of the whole swarm. It runs when the page is first opened."""
+"""``:doctor``: diagnoses the networks of the whole swarm. Runs when the page is first opened."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ if TYPE_CHECKING:
     from tui.tables.doctor import DoctorRow
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
-#: Seconds after which an examination is old: whoever comes to the page then wants a new one.
+#: Seconds after which opening the page runs the checks again.
 _MAX_AGE = 10.0
 
 
 class DoctorPage(ListPage):
-    """List of findings, with all that is good below it where there is room."""
+    """List of findings, with the passed checks below it if there is room."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, doctor_table(lambda: self._result), "doctor")
@@ -66,7 +66,7 @@ class DoctorPage(ListPage):
         if area is not None and self._result is not None:
             needed = lines_needed(self.spec, self._result.rows(), self.ctx, area.width) + 1 if self.ctx else 0
             if area.height - needed - 1 >= len(summary(self._result, area.width - 4)):
-                # Its columns have no titles: it begins below the rule.
+                # The list has no column titles, so it starts one row higher, under the rule.
                 regions["list"] = Region(area.x, area.y - 1, area.width, needed + 1)
                 regions["rest-rule"] = Region(area.x, area.y + needed, area.width, 1)
                 regions["rest"] = Region(area.x, area.y + needed + 1, area.width, area.height - needed - 1)
@@ -76,7 +76,7 @@ class DoctorPage(ListPage):
                 regions["list"] = Region(area.x, area.y - 1, area.width, area.height + 1)
         return regions
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)
@@ -89,15 +89,15 @@ class DoctorPage(ListPage):
             self._start_checks()
 
     def close(self) -> None:
-        """Ends an examination: the programs on the nodes end their tests by themselves."""
+        """Cancels running checks. The probes on the nodes stop by themselves."""
         if self._check_task is not None:
             self._check_task.cancel()
             self._check_task = None
 
-    # The examination
+    # Running the checks
 
     def _start_checks(self) -> None:
-        """Begins as soon as it is known what there is to look at."""
+        """Starts the checks once nodes, services, tasks and networks have been listed."""
         self.close()
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
@@ -132,7 +132,7 @@ class DoctorPage(ListPage):
                 self.relayout()
                 self.show_all()
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def interest(self) -> Interest:
@@ -196,7 +196,7 @@ class DoctorPage(ListPage):
 
 
 def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] | None:
-    """Returns two ends that suffer from a fault: those that it names, else tasks of one network on its nodes."""
+    """Returns a source and a target affected by a fault: those it names, or tasks on its nodes that share a network."""
     index = relations(snapshot)
     nodes = {name: id for id, name in index.node_names.items()}
     source, target = fault.where.source or fault.where.node, fault.where.target

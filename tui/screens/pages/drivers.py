@@ -1,4 +1,4 @@
-"""``:drivers``: network drivers, and a drawing of the container network model with the networks here."""
+"""``:drivers``: network drivers, and a diagram of the container network model with the actual networks."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from tui.screens.pages.list import ListPage
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 
-#: Rows of the drawing below which it is not worth its place.
+#: Minimum height at which the diagram is shown.
 MIN_DIAGRAM_ROWS = 6
 
 
 class DriversPage(ListPage):
-    """A list like any other; the drawing stands where others have the events."""
+    """List of drivers, with the diagram in place of the events strip."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, DRIVER_TABLE, "drivers")
@@ -35,12 +35,12 @@ class DriversPage(ListPage):
         yield self.body
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """The list as high as its rows, up to half; the drawing below it; the detail as everywhere."""
+        """Fits the list to its rows, up to half of the height, with the diagram below it."""
         regions = super().regions(width, height)
         space = regions.get("list")
         if space is None:
             return regions
-        # The heads of the columns, and two rows for each driver.
+        # The column headers, and two rows per driver.
         rows = min(1 + 2 * max(1, self.table.total), max(5, space.height // 2))
         rest = space.height - rows - 1
         if rest >= MIN_DIAGRAM_ROWS:
@@ -61,7 +61,7 @@ class DriversPage(ListPage):
         self._show_body()
 
     def show_detail(self) -> None:
-        """The drawing follows the cursor too."""
+        """Also updates the diagram, which follows the cursor."""
         super().show_detail()
         self._show_body()
 

@@ -1,4 +1,4 @@
-"""Reads and copies the equivalent command of an object. Listings lack most settings, so the engine is asked."""
+"""Reads and copies an object's equivalent command. Listings omit most settings, so the object is inspected."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def _needs_reading(snapshot: Snapshot, key: Key) -> bool:
-    """Checks for an object that a command can create: not a predefined network, nor the container of a task."""
+    """Returns whether a command can create the object; not so for predefined networks and task containers."""
     from tui.details.network.network import BUILT_IN
 
     target = get(snapshot, key)
@@ -30,7 +30,7 @@ def _needs_reading(snapshot: Snapshot, key: Key) -> bool:
 
 
 class CommandReader:
-    """Keeps the command of the one object that a page describes."""
+    """Caches the equivalent command of the object that a page describes."""
 
     def __init__(self, page: Widget, redraw: Callable[[], None]) -> None:
         self._page, self._redraw = page, redraw
@@ -39,7 +39,7 @@ class CommandReader:
         self._task: asyncio.Task[None] | None = None
 
     def supply(self, ui: ScreenUi, ctx: RenderContext, key: Key) -> RenderContext:
-        """Adds the command to a moment if it is known, and reads it if the object is new or has changed."""
+        """Adds the cached command to the render context, and starts reading it if the object is new or has changed."""
         if not _needs_reading(ctx.snapshot, key):
             return ctx
         target = get(ctx.snapshot, key)
@@ -50,7 +50,7 @@ class CommandReader:
         return replace(ctx, commands=self._commands)
 
     def invalidate(self) -> None:
-        """Makes the next ``supply`` read anew."""
+        """Makes the next ``supply`` read the command again."""
         if self._task is not None:
             self._task.cancel()
         self._cache_key = self._task = None
@@ -80,7 +80,7 @@ async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
 
 
 async def _command(ui: ScreenUi, key: Key, *, secrets: bool) -> tuple[str, str]:
-    """Returns the command, and a sentence on what it lacks."""
+    """Returns the command, and a note on the settings it omits."""
     from backends.change.equivalent import read_equivalent
     from backends.change.line import redacted_line, render
 

@@ -19,17 +19,17 @@ from tui.tables.spec import RenderContext
 from tui.text.span import BLANK, Line, joined
 from tui.widgets.lines import LinesView
 
-#: In place of an object that is not there any more.
+#: Shown in place of an object that no longer exists.
 GONE: tuple[Line, ...] = (BLANK, (("Removed.", "strong bold"),), (("esc", "strong bold"), (" goes back.", "muted")))
 
 
 class FactsPage(TextPage):
-    """Renders anew when the state changes."""
+    """Text page that re-renders when the state changes."""
 
     MARGIN = 1
     """Blank cells left of the text."""
     NEEDS: frozenset[Kind] = frozenset()
-    """Kinds that the text is made of."""
+    """Kinds that the text depends on."""
 
     view: LinesView
 
@@ -94,22 +94,22 @@ class FactsPage(TextPage):
 
 
 class InspectPage(FactsPage):
-    """Asks the engine for its object when it opens and whenever that changed, so that the text is true."""
+    """Inspects its object on opening and whenever the object changes."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
         self._inspect_task: asyncio.Task[None] | None = None
 
     def inspects(self, key: Key) -> bool:
-        """True if the engine knows more of an object than the snapshot."""
+        """Returns whether inspecting the object yields more than the snapshot has."""
         return True
 
     def apply_response(self, document: Json) -> None:
-        """Takes the engine's answer."""
+        """Stores the engine's response."""
         raise NotImplementedError
 
     def apply_error(self, error: BackendError) -> None:
-        """Takes an error instead of the answer."""
+        """Called instead of ``apply_response`` if the request fails."""
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)

@@ -1,4 +1,4 @@
-"""The files of a container: one folder at a time, the file under the cursor beside it, copies below."""
+"""Container file browser: one directory at a time, with a preview beside it and running copies below."""
 
 from __future__ import annotations
 
@@ -32,15 +32,15 @@ from tui.terminal.editor import EditorError, edit_text
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
 
-#: Bytes of a file that are shown by themselves, and once it is opened.
+#: Bytes of a file to read for the preview, and when it is opened.
 PREVIEW_BYTES, OPEN_BYTES = 64 * 1024, 1024 * 1024
-#: Changed rows shown of a file that somebody else has written meanwhile.
+#: Maximum diff lines shown when someone else has changed the file.
 _MAX_DIFF_LINES = 8
 _UP = Entry("..", S_IFDIR | 0o755)
 
 
 class FilesPage(ListPage):
-    """List of a folder that is read when it is opened, and again after each change from here."""
+    """Directory listing, read on opening and after each change made from this page."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, files_table(self._entries, self._content_of, self._below), "files")
@@ -60,7 +60,7 @@ class FilesPage(ListPage):
     def interest(self) -> Interest:
         return Interest(kinds=frozenset({Kind.CONTAINER}))
 
-    # What the list asks
+    # Table callbacks
 
     def _entries(self) -> Sequence[Entry]:
         if self._folder is None:
@@ -71,7 +71,7 @@ class FilesPage(ListPage):
         return self._content[1] if self._content is not None and self._content[0] == entry.name else None
 
     def _below(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """What becomes of changes here, and the copies."""
+        """Returns the notes on whether changes here persist, and the rows of copies."""
         rows = [((text, "muted"),) for text in self._notes(ctx)]
         return (*(cut_line(row, cells) for row in rows), *self.ui.copies.rows(ctx.now, cells))
 
@@ -100,7 +100,7 @@ class FilesPage(ListPage):
             notice = (BLANK, *(line((row, "")) for row in wrap(self._problem, max(20, self.table.size.width - 4))))
         self.table.set_state(notice=notice, connecting=self._folder is None and not notice)
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         if (location.scope, location.argument) != (self.location.scope, self.location.argument) or self._folder is None:
@@ -139,7 +139,7 @@ class FilesPage(ListPage):
         return await container_at(self.ui.cluster, location.scope[0])
 
     def _reload(self, cursor: Key | None = None) -> None:
-        """Reads the folder anew, with the list as it is until then; the cursor goes to a new row."""
+        """Reloads the directory, keeping the old listing until then, and moves to ``cursor`` if given."""
         self._content = None
         self._read(self.location, cursor)
 
@@ -148,7 +148,7 @@ class FilesPage(ListPage):
         self._start_preview(PREVIEW_BYTES)
 
     def _start_preview(self, max_bytes: int) -> None:
-        """Reads the beginning of the file under the cursor."""
+        """Reads the start of the file under the cursor."""
         entry: Entry | None = self.table.cursor_row
         cached = self._content_of(entry) if entry is not None else None
         enough = isinstance(cached, FileContent) and (cached.is_complete or len(cached.data) >= max_bytes)
@@ -172,7 +172,7 @@ class FilesPage(ListPage):
     def _path(self, entry: Entry) -> str:
         return entry_path(self._folder.path if self._folder is not None else "/", entry.name)
 
-    # Acts
+    # Actions
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if name in ("files-in", "files-out"):
@@ -206,7 +206,7 @@ class FilesPage(ListPage):
             self.ui.go(Location("files", self.location.scope, argument=path, cursor=cursor))
 
     def _copy(self, into: bool, local: str) -> None:
-        """Asks for the place on this machine at ``:`` first."""
+        """Starts a copy, first prompting for the local path at ``:`` if none is given."""
         if self._folder is None:
             self.ui.hint("the folder is not listed")
             return
@@ -277,8 +277,10 @@ class FilesPage(ListPage):
         self._reload()
 
     async def _write(self, container: Container, old: FileContent, text: bytes) -> str:
-        """Writes the text; asks first where somebody else has changed the file. Returns a warning, if there is one.
-        Raises ``Declined``."""
+        """Writes the text, asking first if someone else has changed the file.
+
+        Returns a warning or an empty string. Raises ``Declined``.
+        """
         screen = self.ui
         changer = screen.change_flow.changer
         command = copy_line(changer, container, "-", old.path)
@@ -299,7 +301,7 @@ class FilesPage(ListPage):
 
 
 def _difference(old: bytes, now: bytes) -> tuple[str, ...]:
-    """The rows that somebody else has changed."""
+    """Returns the diff lines of the concurrent change."""
     before, after = (data.decode("utf-8", "replace").splitlines() for data in (old, now))
     rows = [row for row in unified_diff(before, after, lineterm="", n=0) if not row.startswith(("---", "+++", "@@"))]
     more = (f"and {len(rows) - _MAX_DIFF_LINES} more rows",) if len(rows) > _MAX_DIFF_LINES else ()
@@ -307,7 +309,7 @@ def _difference(old: bytes, now: bytes) -> tuple[str, ...]:
 
 
 def _save_to_temp(path: str, text: bytes) -> str:
-    """Saves a text that could not be written, where only this user can read it."""
+    """Saves text that could not be written to a private temporary file, and returns its path."""
     handle, name = tempfile.mkstemp(prefix=f"{Path(path).name[:100]}.")
     with os.fdopen(handle, "wb") as file:
         file.write(text)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class ForwardsPage(ListPage):
-    """List that is counted anew each second."""
+    """List of forwards whose counters are refreshed every second."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, forwards_table(lambda: self.ui.forwards.open.values()), "forwards")

@@ -1,4 +1,4 @@
-"""The keys that work where ``?`` was pressed, made from the live keymap."""
+"""Help page: the keys available where ``?`` was pressed, generated from the live keymap."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tui.text.span import Line
 
 
 class HelpPage(FactsPage):
-    """Its place names, as ``argument``, the view that help is wanted for."""
+    """Shows the keys of the view named in the location's ``argument``."""
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -33,7 +33,7 @@ class HelpPage(FactsPage):
         return False
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        """Shows only the keys that have the words, with whole sentences."""
+        """Shows only the matching keys, with their full descriptions."""
         super().set_filter(text, edit)
         self._show(keep=False)
 

@@ -12,7 +12,7 @@ from tui.text.span import Line
 
 
 class InfoPage(FactsPage):
-    """The whole width belongs to the facts: their blocks have margins of their own."""
+    """Uses the full width, since the blocks have their own margins."""
 
     MARGIN = 0
     NEEDS = frozenset({Kind.NODE})

@@ -1,4 +1,4 @@
-"""Page with the processes of a container, live, and the files that it changed since it was made."""
+"""Page with a container's live processes and the files it has changed since it was created."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ from tui.tables.spec import RenderContext
 from tui.text.ago import size
 from tui.text.span import Line, line
 
-#: Seconds between two looks at the processes.
+#: Seconds between polls of the processes.
 _POLL_INTERVAL = 3.0
-#: What the node's ps is asked for; one that does not know these is asked for its own.
+#: Arguments for the node's ps. If it rejects them, its default columns are used.
 _COLUMNS = "-eo pid,user,pcpu,rss,etime,args"
 _KINDS = {0: ("changed", "chg"), 1: ("added", "ok"), 2: ("deleted", "err")}
-#: Changed files that are shown.
+#: Maximum number of changed files shown.
 _MAX_FILES = 5000
 
 
 class InsidePage(InspectPage):
-    """Its place's last step is the container."""
+    """Shows the container that is the last object of its scope."""
 
     TITLE = "inside"
     NEEDS = frozenset({Kind.CONTAINER})
@@ -78,7 +78,7 @@ class InsidePage(InspectPage):
 
     async def _top(self, container: Container, path: str) -> Json:
         if container.state != "running" or self.ui.cluster.processes(container.id):
-            return {}  # its node tells of them itself
+            return {}  # its node already reports the processes
         engine = await self.ui.cluster.engine_at(container.node_id)
         try:
             return await engine.call("GET", f"{path}/top", params={"ps_args": _COLUMNS})

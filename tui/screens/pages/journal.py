@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class JournalPage(ListPage):
-    """List that is read again when its file has grown: other sessions of this user write to it as well."""
+    """Journal list, reloaded when the file grows, since the user's other sessions write to it too."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, journal_table(self._all, "memory"), "journal")
@@ -48,7 +48,7 @@ class JournalPage(ListPage):
         self.show_all()
 
     def tick(self, now: float) -> bool:
-        """Shows changes that have ended meanwhile."""
+        """Shows changes that have finished since the last tick."""
         moved = super().tick(now)
         if self.ctx is None or not self._read():
             return moved
@@ -58,7 +58,7 @@ class JournalPage(ListPage):
         return True
 
     def _read(self) -> bool:
-        """Reads the journal; true if it has changed."""
+        """Reads the journal. Returns whether it has changed."""
         journal = self._journal
         stamp: Any = None
         if journal.path is not None:
@@ -78,7 +78,7 @@ class JournalPage(ListPage):
         self._repeat()
 
     def _repeat(self) -> None:
-        """The same line, planned anew; one whose secrets are not kept goes to the command line."""
+        """Plans the entry's command again. If its secrets were redacted, opens it in the command line instead."""
         entry: JournalEntry | None = self.one_row()
         if entry is None:
             return
@@ -108,7 +108,7 @@ class JournalPage(ListPage):
             self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
 
     def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
-        """Goes on where the change of an entry was made, and nowhere else; asks where the entry does not say."""
+        """Calls ``go`` only in the cluster where the entry was made. Asks if the entry does not record that."""
         screen = self.ui
         snapshot, context = screen.cluster.snapshot, screen.change_flow.changer.context
         same_cluster = entry.belongs_to(snapshot)
@@ -138,7 +138,7 @@ class JournalPage(ListPage):
             screen.show_message(f"It was made elsewhere, in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """On the engine that did it, where it was a change of that one alone; to the same objects."""
+        """Plans a command for the same objects, and on the same engine if the change was node-local."""
         screen = self.ui
         request = request_of(line, screen.cluster.engine.api_version)
         if entry.node not in ("", screen.cluster.snapshot.node_id) and isinstance(request, Request):
@@ -148,7 +148,7 @@ class JournalPage(ListPage):
 
 
 def _describe_cluster(snapshot: Snapshot) -> str:
-    """``the swarm 3xk2… of mgr-1``."""
+    """Returns text such as ``the swarm 3xk2… of mgr-1``."""
     swarm, engine = cluster_ids(snapshot)
     name = snapshot.engine.name if snapshot.engine is not None else ""
     return f"the swarm {swarm[:12]} of {name}" if swarm else f"the engine of {name or engine[:12]}"

@@ -1,4 +1,4 @@
-"""Page with the layers of an image, the newest first, each with its size and what made it."""
+"""Page with an image's layers, newest first, each with its size and the step that created it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.text.span import Line
 
 
 class LayersPage(InspectPage):
-    """Its place's last step is the image."""
+    """Shows the image that is the last object of its scope."""
 
     TITLE = "layers"
 

@@ -1,4 +1,4 @@
-"""The page of every list: the list itself, the detail of the row under the cursor, the newest events."""
+"""The page for all lists: the table, the detail of the selected row, and the latest events."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
 from tui.widgets.table import ResourceTable
 
-#: Seconds the cursor rests before the detail follows: a held arrow key must not render each row it passes.
+#: Seconds before the detail follows the cursor, so that a held arrow key does not render every row it passes.
 FOLLOW_DELAY = 0.03
-#: Lists without the newest events below them: the events themselves, and what no event is about.
+#: Lists without an events strip: the events list itself, and lists that events do not concern.
 _WITHOUT_EVENTS = frozenset({"capture", "events", "drivers", "files", "forwards", "journal"})
 
 
@@ -57,9 +57,9 @@ class ListPage(Page):
         self.edit: LineEdit | None = None
         self._filter: Filter | None = None
         self.stale = False
-        """True for old rows: the engine is gone, or the swarm has no leader."""
+        """Whether the rows are stale: the engine is disconnected, or the swarm has no leader."""
         self.disconnected = False
-        """True while the engine is gone, and the stream of events with it."""
+        """Whether the engine, and with it the event stream, is disconnected."""
         self.shown: Detail | None = None
         self.shown_key: Key | None = None
         self._command = CommandReader(self, self.show_detail)
@@ -108,7 +108,7 @@ class ListPage(Page):
     # The list
 
     def show_state(self) -> None:
-        """Stale, connecting, or why there are no rows."""
+        """Shows whether the list is stale or connecting, or why it has no rows."""
         ctx = self.ctx
         if ctx is None:
             return
@@ -131,7 +131,7 @@ class ListPage(Page):
         )
 
     def show_rules(self) -> None:
-        """The title rules of list and detail."""
+        """Draws the title rules of the list and the detail pane."""
         ctx = self.ctx
         if ctx is None:
             return
@@ -147,11 +147,11 @@ class ListPage(Page):
 
     @property
     def numbers(self) -> tuple[int, int]:
-        """Rows that are shown, and all in scope, as the title counts them."""
+        """The numbers of shown and total rows, for the title."""
         return self.table.shown, self.table.total
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """The right end of the title: how many of how many, in which order."""
+        """Returns the right end of the title: row counts and sort order."""
         table, (shown, total) = self.table, self.numbers
         return titles.counts(
             self.spec,
@@ -177,10 +177,10 @@ class ListPage(Page):
         return titles.keys((key("pane.detail"), size), *describe)
 
     def show_detail(self) -> None:
-        """The detail of the row under the cursor."""
+        """Draws the detail of the row under the cursor."""
         ctx, row = self.ctx, self.table.cursor_row
         if row is None:
-            # Else the detail of a row that is gone would come back with a larger screen.
+            # Otherwise the detail of a removed row would reappear when the screen grows.
             self.shown = self.shown_key = None
             self.detail.show(self._empty_detail(), keep=False)
             return
@@ -189,16 +189,16 @@ class ListPage(Page):
         key = self.table.cursor_key
         cells = max(10, self.detail.text_width)
         content = self.spec.detail(row, ctx, cells)
-        if content.recreates and self.on_detail:  # only then, so that moving through a list asks the engine nothing
+        if content.recreates and self.on_detail:  # only when focused, so that scrolling the list sends no requests
             content = self.spec.detail(row, self._command.supply(self.ui, ctx, content.recreates), cells)
         small = self.shape.detail_height and self.ui.detail_size == "normal"
         lines = content.compact if small and content.compact else content.lines
-        # Before it has its place, the lines would be seen for a moment at a width of ten cells.
+        # Before the pane is laid out, the lines would flash at a width of ten cells.
         self.detail.show(lines if self.detail.text_width else (), keep=key == self.shown_key, stale=self.stale)
         self.shown, self.shown_key = content, key
 
     def _empty_detail(self) -> tuple[Line, ...]:
-        """Why there is no detail, where the list is hidden by it or narrowed to nothing."""
+        """Explains an empty detail pane, for when it covers the list or the filter matches nothing."""
         if not self.has_detail or not self.table.total:
             return ()
         if self.table.keys:
@@ -209,7 +209,7 @@ class ListPage(Page):
     # The events
 
     def show_events(self) -> None:
-        """The newest events, newest first."""
+        """Draws the latest events, newest first."""
         ctx = self.ctx
         if ctx is None or not self.has_events:
             return
@@ -228,13 +228,13 @@ class ListPage(Page):
         self.events_rule.show(titles.events(rows), right, active=False)
 
     def show_all(self) -> None:
-        """Everything anew."""
+        """Redraws everything."""
         self.show_state()
         self.show_events()
         self.show_detail()
         self.show_rules()
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         spec = self.table_for(location)
@@ -258,7 +258,7 @@ class ListPage(Page):
     def frame(self, frame: Frame) -> None:
         changes = frame.changes
         if (changes is None or changes.links) and self.table_for(self.location) is not self.spec:
-            # The engine joined a swarm or left it: stacks and compose projects are two lists.
+            # The engine joined or left a swarm: stacks and Compose projects are different tables.
             self.open(self.location, frame.ctx)
             self.ui.watch_soon()
             return
@@ -306,10 +306,10 @@ class ListPage(Page):
         self.call_after_refresh(self.show_all)
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """The list of a place; a page that shows one list only has its own."""
+        """Returns the table spec for a location. A page dedicated to one list keeps its own."""
         return self.ui.table_of(location) if self.page_id == "list" else self.spec
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def on_detail(self) -> bool:
@@ -327,7 +327,7 @@ class ListPage(Page):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """The objects of the marked rows, else of the one under the cursor; a finding may be about nothing."""
+        """The objects of the marked rows, or else of the selected row. A finding may have no object."""
         subject = self.spec.subject
         if subject is None:
             return self.table.targets
@@ -347,7 +347,7 @@ class ListPage(Page):
 
     @property
     def skipped_note(self) -> str:
-        """Marked rows that a filter hides stay as they are."""
+        """Marked rows that the filter hides are skipped."""
         count = self.table.hidden_marks
         rows = "1 more row is marked, and hidden" if count == 1 else f"{count} more rows are marked, and hidden"
         return f"{rows}: left as before." if count else ""
@@ -366,7 +366,7 @@ class ListPage(Page):
         return interest_of(self.spec, self.location, near, self.table.cursor_key, snapshot)
 
     def _near(self) -> Sequence[Key]:
-        """Rows that are on screen or soon may be: a screen above and below the cursor."""
+        """Returns the rows within one screen above and below the cursor."""
         keys, height = self.table.keys, max(1, self.table.size.height)
         cursor = self.table.cursor_key
         at = next((index for index, key in enumerate(keys) if key == cursor), 0)
@@ -382,11 +382,11 @@ class ListPage(Page):
         error = self._apply_list_filter(text)
         self.show_rules()
         if error and edit is None and (self.table.keys or self.shape.only_detail):
-            # A list that is empty says it itself.
+            # An empty list shows the error itself.
             self.ui.show_message(error, bad=True)
 
     def _apply_list_filter(self, text: str) -> str:
-        """Filters the list; returns what is wrong with the text."""
+        """Filters the list. Returns the filter's syntax error, if any."""
         before, self._filter = self._filter, compile_filter(text, self.spec)
         compiled = self._filter
         self.table.filter_by(
@@ -422,7 +422,7 @@ class ListPage(Page):
         (self.table if self.on_detail or not self.has_detail else self.detail).focus()
 
     def one_row(self) -> Any | None:
-        """The marked row, else the one under the cursor; says why there is not one."""
+        """Returns the marked row, or else the selected one. Shows a hint unless there is exactly one."""
         targets = self.table.targets
         if len(targets) == 1:
             return self.table.row_of(targets[0])
@@ -455,10 +455,10 @@ class ListPage(Page):
             message, bad = save_list(self.table, self.ctx, arguments)
             self.ui.show_message(message, bad=bad)
 
-    # Messages of its widgets
+    # Widget messages
 
     def on_resource_table_row_highlighted(self, message: ResourceTable.RowHighlighted) -> None:
-        """The detail follows the cursor once it rests."""
+        """Updates the detail after a short delay."""
         message.stop()
         if not self._following:
             self._following = True
@@ -472,7 +472,7 @@ class ListPage(Page):
         self.ui.cursor_moved()
 
     def on_resource_table_row_selected(self, message: ResourceTable.RowSelected) -> None:
-        """A double click is the key enter."""
+        """Treats a double click as enter."""
         message.stop()
         self.ui.press("enter")
 
@@ -486,7 +486,7 @@ class ListPage(Page):
         self.show_rules()
 
     def on_descendant_focus(self) -> None:
-        """The heavy rule goes with the focus, and the detail gets its command."""
+        """Highlights the focused pane's rule, and loads the detail's equivalent command."""
         if self.on_detail:
             self.show_detail()
         self.show_rules()
@@ -501,12 +501,12 @@ class ListPage(Page):
         self.show_events()
 
     def on_event_strip_clicked(self, message: EventStrip.Clicked) -> None:
-        """An event in the strip opens the events."""
+        """Opens the events page."""
         message.stop()
         self.ui.go(Location("events"))
 
     def on_title_rule_clicked(self, message: TitleRule.Clicked) -> None:
-        """A click on a title gives its pane the keys; on that of the events opens them."""
+        """Focuses the clicked title's pane; the events title opens the events page."""
         message.stop()
         if message.rule is self.events_rule:
             self.ui.go(Location("events"))

@@ -1,4 +1,4 @@
-"""Logs of containers, tasks, services and stacks, as one."""
+"""Merged logs of containers, tasks, services and stacks."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ from tui.text.span import Line
 from tui.widgets.bar import Bar
 from tui.widgets.log import LogView
 
-#: Seconds between two paintings of a log that never stops.
+#: Seconds between repaints of a busy log.
 REPAINT_INTERVAL = 0.1
-#: Seconds that typing rests before a long log is looked through.
+#: Seconds to wait after the last key before searching the log.
 SEARCH_DEBOUNCE = 0.12
-#: Beginnings that ``T`` goes through, those of k9s: (words, seconds back, lines back).
+#: Start points that ``T`` cycles through, as in k9s: (label, seconds back, lines back).
 SINCE: tuple[tuple[str, float | None, int | None], ...] = (
     ("last 1,000 lines", None, 1000),
     ("since 1 min", 60, None),
@@ -51,7 +51,7 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 class LogsPage(TextPage):
-    """Follows the logs of its place's objects. Leaving the page ends the streams; coming back begins new ones."""
+    """Follows the logs of the location's objects. Leaving the page closes the streams; returning opens new ones."""
 
     TITLE = "Logs"
     view: LogView
@@ -74,10 +74,10 @@ class LogsPage(TextPage):
     def buffer(self) -> LogBuffer:
         return self.view.buffer
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Starts another log, or continues the same one; shows of it what the place says."""
+        """Starts a new log or continues the same one, and applies the location's filters."""
         previous = self.location
         changed = (location.scope, location.also, location.since) != (
             previous.scope,
@@ -128,7 +128,7 @@ class LogsPage(TextPage):
         self._paint()
 
     def _follow(self) -> None:
-        """Begins the logs that are not followed yet: a stack may get another service."""
+        """Starts the logs that are not followed yet, since a stack may gain a service."""
         snapshot = self.ui.cluster.snapshot
         sources = log_keys(snapshot, self.targets)
         _, back, lines = self._since
@@ -170,7 +170,7 @@ class LogsPage(TextPage):
         self._show_rule()
         self._show_status()
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def current_location(self) -> Location:
@@ -185,7 +185,7 @@ class LogsPage(TextPage):
         return Interest(services=services_of(self.ui.cluster.snapshot, (*self.location.scope, *self.location.also)))
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        """Searches when typing rests, and goes to a hit once it was entered."""
+        """Searches after a pause in typing, and jumps to a match once the search is submitted."""
         entered = self._edit is not None and edit is None
         if self._search_timer is not None:
             self._search_timer.stop()
@@ -224,12 +224,12 @@ class LogsPage(TextPage):
                 self.buffer.clear()
             case _:
                 handled = super().act(name, arguments)
-                self._show_status()  # in the frame of the move; `Followed` comes one later
+                self._show_status()  # in the same frame as the move; `Followed` arrives one frame later
                 return handled
         self._paint()
         return True
 
-    # Acts
+    # Actions
 
     def _toggle_matching(self) -> None:
         if not self.buffer.search:
@@ -261,7 +261,7 @@ class LogsPage(TextPage):
 
     @property
     def replicas(self) -> Mapping[str, str]:
-        """Who writes to the log: names, each with the ID of its newest task or container."""
+        """Log sources: each replica name with the ID of its newest task or container."""
         return replicas(self.ui.cluster.snapshot, self._feeds, self.buffer.sources)
 
     @property
@@ -270,13 +270,13 @@ class LogsPage(TextPage):
         return self.location.replicas
 
     def select_replicas(self, names: frozenset[str]) -> None:
-        """Shows the lines of some replicas only, or of all."""
+        """Shows only the given replicas, or all if ``names`` is empty."""
         self.location = replace(self.location, replicas=names)
         self.ui.nav.amend(self.current_location)
         self._paint()
 
     def _hide(self) -> None:
-        """Hides what is not chosen; a new task of a chosen replica is shown."""
+        """Hides the replicas that are not selected. A new task of a selected replica is shown."""
         snapshot, hidden = self.ui.cluster.snapshot, frozenset[str]()
         if self.selected_replicas:
             hidden = frozenset(
@@ -286,7 +286,7 @@ class LogsPage(TextPage):
             self.buffer.show(hidden=hidden)
 
     def _next_source(self) -> None:
-        """All replicas, then each alone."""
+        """Cycles through all replicas together, then each one alone."""
         order = ["", *self.replicas]
         if len(order) < 3:
             self.ui.hint("There is only one source.")
@@ -311,7 +311,7 @@ class LogsPage(TextPage):
         more = f"-and-{len(self.location.also)}-more" if self.location.also else ""
         return f"{name_of(ctx.snapshot, self.location.scope[-1])}{more}.log"
 
-    # Words
+    # Title and status bar
 
     def title_counts(self, ctx: RenderContext) -> Line:
         parts = [self.hits, "only hits" if self.buffer.only_hits else "", self.buffer.search.problem]
@@ -351,9 +351,9 @@ class LogsPage(TextPage):
         else:
             state = ((f"{sym('look')} stopped", "warn"), ("   s or G follows", "muted"))
         rate = f"{plural(round(sum(feed.rate() for feed in feeds)), 'line')}/s"
-        # In 80 columns it would not fit beside the key and the oldest time.
+        # At 80 columns, the rate does not fit beside the key hint and the oldest timestamp.
         parts = [] if end_reason or (not self.view.follow and self.size.width < 100) else [rate]
-        # The buffer keeps marks as well.
+        # The buffer's count includes marks.
         parts.append(f"{plural(min(self.buffer.stored, self.buffer.received), 'line')} kept")
         if self.buffer.dropped:
             parts[-1] = f"last {parts[-1]}"
@@ -365,6 +365,6 @@ class LogsPage(TextPage):
         self.status.show([BarItem((("  ", ""), *state)), BarItem((("   " + "   ".join(parts), "muted"),))])
 
     def on_log_view_followed(self, message: LogView.Followed) -> None:
-        """Following began or ended by scrolling."""
+        """Updates the status when scrolling starts or stops following."""
         message.stop()
         self._show_status()

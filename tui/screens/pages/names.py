@@ -1,4 +1,6 @@
-"""``:names``: what a container's resolver answers, beside what the swarm means, and what is behind each address."""
+"""``:names``: compares a container's DNS answers with the swarm's expected records, and shows each address's
+targets.
+"""
 
 from __future__ import annotations
 
@@ -25,16 +27,16 @@ from tui.widgets.rule import TitleRule
 if TYPE_CHECKING:
     from backends.names.lookup import DnsReport
 
-#: Seconds for which the cursor rests on a name before packets are sent to its targets.
+#: Seconds the cursor must rest on a name before its targets are probed.
 _PROBE_DELAY = 0.3
-#: Seconds between two questions that it asks by itself.
+#: Minimum seconds between automatic lookups.
 _REFRESH_INTERVAL = 10.0
-#: What names mean.
+#: Kinds that determine the expected DNS records.
 _DNS_KINDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 class NamesPage(ListPage):
-    """Its place's last step is the service, task or container. Nodes are asked when it is opened, and by ``r``."""
+    """Resolves names for the service, task or container in its scope, on opening and on ``r``."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, names_table(lambda: self._names), "names")
@@ -43,15 +45,15 @@ class NamesPage(ListPage):
         self.targets_rule = TitleRule(id="behind-rule")
         self._names: DnsReport | None = None
         self._pinged: dict[str, dict[tuple[str, str], str]] = {}
-        """Results by name, and those that are no older than the names."""
+        """Probe results by name."""
         self._tried: set[str] = set()
         self._lookup_task: asyncio.Task[None] | None = None
         self._lookup_number = 0
-        """Number of the newest question: answers to older ones are dropped."""
+        """Sequence number of the latest lookup; results of older ones are dropped."""
         self._due = 0.0
-        """When it may ask by itself again."""
+        """Earliest time of the next automatic lookup."""
         self._outdated = False
-        """Whether services, tasks or networks have changed since."""
+        """Whether services, tasks or networks have changed since the last lookup."""
         self._acts |= {
             "names-ask": self._start_lookup,
             "names-copy": self._copy_fix,
@@ -68,7 +70,7 @@ class NamesPage(ListPage):
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """The targets stand below the list; where there is little room, in the detail."""
+        """Places the targets below the list or, if there is little room, in the detail pane."""
         regions = super().regions(width, height)
         table = regions.get("list")
         if self.shape.detail_width and table is not None and height >= 24:
@@ -83,7 +85,7 @@ class NamesPage(ListPage):
         base = super().interest
         return replace(base, kinds=base.kinds | {Kind.TASK})
 
-    # Asking
+    # Lookups
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         if location.scope != self.location.scope:
@@ -106,7 +108,7 @@ class NamesPage(ListPage):
         return super().tick(now)
 
     def _lookup_if_outdated(self) -> None:
-        """Asks once all that names mean is listed, and again some time after it has changed."""
+        """Starts a lookup once the required kinds are listed, and again some time after they change."""
         snapshot = self.ui.cluster.snapshot
         listed = (_DNS_KINDS if snapshot.is_manager else {Kind.NETWORK}) <= snapshot.listed.keys()
         idle = self._lookup_task is None or self._lookup_task.done()
@@ -132,7 +134,7 @@ class NamesPage(ListPage):
         result = await resolve_all(cluster, key)
         if number == self._lookup_number and self.is_mounted and self.ctx is not None:
             self._names, self._tried = result, set()
-            # No event tells that what was changing has settled.
+            # No event signals that a changing record has settled.
             self._outdated |= any(row.state is NameState.CHANGING for row in result.rows)
             self.table.update(self.ctx)
             self.show_all()

@@ -1,4 +1,4 @@
-"""The Overview: what needs attention as a list, the whole swarm below it, the newest events at the bottom."""
+"""The overview: findings that need attention, a summary of the swarm, and the latest events."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rows import lines_needed
 
-#: Seconds after which faults of networks that are shown are looked at again.
+#: Seconds after which displayed network faults are checked again.
 _RECHECK_INTERVAL = 60.0
 
 
 class OverviewPage(ListPage):
-    """A list like any other, but its detail is the whole swarm."""
+    """List of findings, with a summary of the whole swarm in place of a detail pane."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, FINDINGS, "overview")
@@ -37,7 +37,7 @@ class OverviewPage(ListPage):
         self._health: object = None
         self._findings: object = None
         self._last_check = 0.0
-        """When the networks were last examined from here."""
+        """When this page last checked the networks."""
 
     def compose(self) -> ComposeResult:
         yield self.rule
@@ -48,7 +48,7 @@ class OverviewPage(ListPage):
 
     @property
     def has_detail(self) -> bool:
-        """The list has no detail beside it: each finding has its error and its keys below it."""
+        """Always false: each finding shows its error and keys inline."""
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
@@ -70,14 +70,14 @@ class OverviewPage(ListPage):
         self._show_body()
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        """Without a leader the verdict stands where the swarm's objects would."""
+        """Needs only the engine: without a leader, the no-quorum block replaces the swarm's objects."""
         return ctx.snapshot.engine is not None
 
     def title_counts(self, ctx: RenderContext) -> Line:
         return titles.findings(self.table.shown, self.table.total)
 
     def tick(self, now: float) -> bool:
-        """Ages below the findings."""
+        """Updates the ages shown below the findings."""
         if self.ctx is None:
             return False
         if self.ctx.snapshot.examined and now - self._last_check > _RECHECK_INTERVAL:
@@ -87,14 +87,14 @@ class OverviewPage(ListPage):
         self.ctx = replace(self.ctx, now=now)
         health = services_health(self.ctx.snapshot, now)
         if health is not self._health:
-            # Time alone changed how a service is: row 0 says so, and so does the list.
+            # A service's health changed with time alone: update the list to match the header.
             self._health = health
             self.table.update(self.ctx)
         self._show_body()
         return self.body.lines != before
 
     async def _recheck(self) -> None:
-        """Looks whether what the doctor has found still lasts."""
+        """Checks whether the doctor's findings still apply."""
         from backends.doctor.examine import examine
 
         await examine(self.ui.cluster)

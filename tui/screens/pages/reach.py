@@ -1,4 +1,4 @@
-"""Page of the SSH access to a node: its mapping can be edited, tested and saved."""
+"""Page for a node's SSH access, where its settings can be edited, tested and saved."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
 
-#: Minimum width for the form beside the story of the node.
+#: Minimum width for showing the form beside the connection report.
 SIDE_BY_SIDE_WIDTH = 120
-#: Rows of the form that are worth their place where it stands above the story.
+#: Maximum height of the form when it is above the connection report.
 FORM_ROWS = 18
 
 
 class ReachPage(OwnKeysPage):
-    """The place's last step is the node. Drafts are kept as long as the program runs."""
+    """Shows the node that is the last object of its scope. Drafts are kept until the program exits."""
 
     def __init__(self, location: Location) -> None:
         super().__init__("reach")
@@ -67,7 +67,7 @@ class ReachPage(OwnKeysPage):
         yield self.form
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Beside each other, or the form above the story."""
+        """Places the form beside the connection report, or above it."""
         if width >= SIDE_BY_SIDE_WIDTH:
             right = min(76, max(54, width * 2 // 5))
             left = width - right - 1
@@ -97,13 +97,13 @@ class ReachPage(OwnKeysPage):
 
     @property
     def reach(self) -> Reach | None:
-        """Present SSH state of the node."""
+        """The node's current SSH state."""
         node = self.node
         return self._ctx.reach.get(node.id) if node is not None and self._ctx is not None else None
 
     @property
     def saved(self) -> MappingDraft:
-        """The mapping as the configuration has it."""
+        """The mapping as saved in the configuration."""
         node = self.node
         if node is None:
             return MappingDraft("")
@@ -112,7 +112,7 @@ class ReachPage(OwnKeysPage):
 
     @property
     def draft(self) -> MappingDraft:
-        """The mapping as it is edited."""
+        """The mapping being edited."""
         node = self.node
         return self._drafts.get(node.id, self.saved) if node is not None else MappingDraft("")
 
@@ -201,7 +201,7 @@ class ReachPage(OwnKeysPage):
         later = "; used from the next connection on" if live else ""
         screen.show_message(f"saved {draft.name} to {short_path(str(store.path))}{later}")
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         if location.scope != self.location.scope or self._ctx is None:
@@ -235,7 +235,7 @@ class ReachPage(OwnKeysPage):
             self._testing.cancel()
             self._testing = None
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def pane(self) -> str:
@@ -400,7 +400,7 @@ class ReachPage(OwnKeysPage):
         self._show()
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
-        """A click on a field moves there."""
+        """Focuses the clicked field."""
         message.stop()
         if message.view is self.form:
             at = sum(start <= message.index for start in self._field_starts) - 1

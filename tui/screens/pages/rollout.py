@@ -28,9 +28,9 @@ from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 from tui.widgets.table import ResourceTable
 
-#: Events that are looked through for the moment at which it turned back.
+#: Number of recent events searched for the start of a rollback.
 LOOK_BACK = 2000
-#: Lists of fewer rows than this leave no room for a timeline.
+#: Minimum list height for the full-size timeline.
 _FULL_TIMELINE_HEIGHT = 24
 
 
@@ -39,7 +39,7 @@ def _lane_of(row: AttemptRow) -> tuple[int, str]:
 
 
 class RolloutPage(ListPage):
-    """A list of replicas with a head above it and a timeline below it."""
+    """List of replicas, with a summary above it and a timeline below it."""
 
     def __init__(self, location: Location) -> None:
         self.spec_diff = RolloutDiffLoader(lambda: self.ui.cluster)
@@ -75,7 +75,7 @@ class RolloutPage(ListPage):
         return not self.shape.detail_width
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Title and head over the full width; below them the panes of a list with the timeline in between."""
+        """Title and summary span the full width; below them are the list panes, with the timeline in between."""
         top = 1 + min(3 if self._small else 6, max(0, height - 4))
         shape = self.shape
         events = min(shape.events, max(1, (height - top) // 4)) if self.has_events else 0
@@ -88,7 +88,7 @@ class RolloutPage(ListPage):
         if title is None or table is None:
             return regions
         if self._small:
-            # The titles of the columns stand where the rule would be.
+            # The column titles take the place of the rule.
             regions["list"] = Region(table.x, table.y - 1, table.width, table.height + 1)
             return regions
         regions["list-rule"] = title
@@ -106,7 +106,7 @@ class RolloutPage(ListPage):
         return regions
 
     def _timeline_rows(self, room: int) -> int:
-        """A scale, as many replicas as there are up to eight, and a legend, where the list keeps its part."""
+        """Returns the timeline's height: a scale, up to eight replicas and a legend, if the list keeps enough rows."""
         return 10 if room >= _FULL_TIMELINE_HEIGHT else 7 if room >= 17 else 0
 
     # The rollout
@@ -130,21 +130,21 @@ class RolloutPage(ListPage):
 
     @property
     def run(self) -> Rollout | None:
-        """The rollout at the moment shown."""
+        """The rollout as currently shown."""
         ctx, key = self.ctx, self._key
         return self._run_of(ctx.snapshot, key.id) if ctx is not None and key is not None else None
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Puts the cursor of another rollout on its first problem."""
+        """Opens a rollout. For a new one, the cursor will go to its first problem."""
         if location.scope != self.location.scope:
             self._cursor_placed, self._lane = False, None
         self._cursor_placed = self._cursor_placed or location.cursor is not None
         super().open(location, ctx)
 
     def _place_cursor(self) -> None:
-        """Once the replicas are known: the first that failed, else the first that is at work."""
+        """Once the replicas are known, selects the first failed one, or else the first in progress."""
         if self._cursor_placed or not self.table.keys:
             return
         self._cursor_placed = True
@@ -171,7 +171,7 @@ class RolloutPage(ListPage):
             self._show_summary_and_timeline()
 
     def tick(self, now: float) -> bool:
-        """Time alone ends what is watched, and moves the timeline."""
+        """Advances the timeline and the monitoring periods, which end without an event."""
         if self.ctx is None:
             return False
         before, steps = self.time.lines, self._steps()
@@ -190,7 +190,7 @@ class RolloutPage(ListPage):
         self.spec_diff.stop()
         super().close()
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def interest(self) -> Interest:
@@ -206,7 +206,7 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def show_rules(self) -> None:
-        """The keys of the page stand in its title, the count in the rule of its list."""
+        """Shows the page's keys in the title, and the count in the list's rule."""
         super().show_rules()
         ctx = self.ctx
         if ctx is None:
@@ -278,7 +278,7 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def _on_diff_loaded(self) -> None:
-        """Shows an answer that has arrived."""
+        """Redraws once the changed settings have loaded."""
         if self.is_mounted:
             super().show_detail()
             self._show_summary_and_timeline()

@@ -1,4 +1,4 @@
-"""Reads which settings a rollout changed, once, when it is needed."""
+"""Loads which settings a rollout changed, once and on demand."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class RolloutDiffLoader:
-    """Belongs to one page."""
+    """Caches the changed settings for one page."""
 
     def __init__(self, cluster: Callable[[], Cluster]) -> None:
         self._cluster = cluster
@@ -23,7 +23,7 @@ class RolloutDiffLoader:
         self._running: set[asyncio.Task[None]] = set()
 
     def stop(self) -> None:
-        """Nobody waits for it any more."""
+        """Cancels pending requests."""
         for task in self._running:
             task.cancel()
 
@@ -33,8 +33,10 @@ class RolloutDiffLoader:
         task.add_done_callback(self._running.discard)
 
     def changed_settings(self, run: Rollout, on_loaded: Callable[[], None]) -> tuple[str, ...]:
-        """Names of the settings that differ from before, the image left out; empty until they are read, and where
-        the swarm does not know any more."""
+        """Returns the names of the changed settings, excluding the image.
+
+        Empty until they have loaded, or if the swarm no longer has the previous spec.
+        """
         if run.service.update is None or not run.service.previous_image:
             return ()
         cache_key = (run.service.id, run.started or 0.0)
@@ -49,12 +51,12 @@ class RolloutDiffLoader:
         try:
             document = await self._cluster().inspect(key)
         except BackendError:
-            return  # the image is told all the same
+            return  # the image change is still shown
         before, after = (
             (document.get(name) for name in ("PreviousSpec", "Spec")) if isinstance(document, dict) else (None,) * 2
         )
         if isinstance(before, dict) and isinstance(after, dict):
-            # The image has a place of its own on the page.
+            # The page shows the image separately.
             named = (one.label() for one in changes(before, after) if one.path[:3] not in (IMAGE, PLATFORMS))
             self._differs[cache_key] = tuple(dict.fromkeys(named))
             on_loaded()

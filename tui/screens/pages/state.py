@@ -1,4 +1,4 @@
-"""The page of a state in which there is nothing to show: no engine, no access."""
+"""Whole-screen page for when there is nothing to show: no engine, or no access."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _MOVES = {"up": "up", "down": "down", "pageup": "page-up", "pagedown": "page-dow
 
 
 class StatePage(Page):
-    """A sentence, the evidence, the ways out by number."""
+    """Shows the error, its evidence and numbered suggestions."""
 
     def __init__(self) -> None:
         super().__init__("state")
@@ -45,7 +45,7 @@ class StatePage(Page):
         self.view.focus()
 
     def key(self, key: str) -> bool:
-        """The keys of this page: the numbered ways out, copy, demo, try again."""
+        """Handles the page's keys: numbered suggestions, copy, demo and retry."""
         screen = self.ui
         copies = self._shown.copies if self._shown else ()
         if key in _MOVES:

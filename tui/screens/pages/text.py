@@ -1,4 +1,4 @@
-"""The base of all pages of text: one view below a title rule, which scrolls, is searched by ``/``, copied and saved."""
+"""Base of all text pages: a view below a title rule that can be scrolled, searched with ``/``, copied and saved."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tui.widgets.scrolling import MOVES
 
 
 class TextPage(Page):
-    """Its place's last step is the object that the text is about."""
+    """Shows text about the last object of its scope."""
 
     TITLE = ""
 
@@ -39,14 +39,14 @@ class TextPage(Page):
         yield self.rule
         yield self.view
 
-    # Of a subclass
+    # For subclasses to override
 
     def text(self) -> str:
         """The whole text, as it is saved."""
         raise NotImplementedError
 
     def clipboard_text(self) -> str:
-        """The text that is copied."""
+        """Returns the text to copy."""
         return self.text()
 
     def file_name(self, ctx: RenderContext) -> str:
@@ -54,18 +54,18 @@ class TextPage(Page):
         return f"{self.page_id}.txt"
 
     def title(self, ctx: RenderContext) -> Line:
-        """The left of its rule."""
+        """Returns the left part of the title rule."""
         return titles.path(ctx.snapshot, self.location, self.TITLE)
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """The right of its rule."""
+        """Returns the right part of the title rule."""
         return ((self.hits, ""),) if self.hits else ()
 
     def as_of(self, ctx: RenderContext) -> Line:
-        """Age of outdated text, or the reason, in place of the right of its rule."""
+        """Returns the age of stale text, or the reason, to replace the right part of the title rule."""
         return ()
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -119,7 +119,7 @@ class TextPage(Page):
 
     @property
     def hits(self) -> str:
-        """``hit 3 of 12``; empty where nothing is searched."""
+        """Text such as ``match 3 of 12``; empty if there is no search."""
         if not self.location.filter:
             return ""
         current, total = self.view.current, self.view.matches

@@ -57,10 +57,10 @@ class TopologyPage(Page):
             self.line.show({0: "┬"})
         return regions
 
-    # Told by the screen
+    # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """The cursor goes to the object that the place names."""
+        """Moves the cursor to the object that the location names."""
         self.location, self._ctx, self._edit = location, ctx, None
         self.model.update(ctx)
         target = location.cursor or (location.scope[-1] if location.scope else None)
@@ -83,7 +83,7 @@ class TopologyPage(Page):
             self.view.focus()
         self.call_after_refresh(self._show)
 
-    # Asked by the screen
+    # Queried by the screen
 
     @property
     def _on_detail(self) -> bool:
@@ -139,7 +139,7 @@ class TopologyPage(Page):
             return True
         return False
 
-    # Parts
+    # Drawing
 
     def _show(self) -> None:
         ctx = self._ctx
@@ -174,21 +174,20 @@ class TopologyPage(Page):
         keys = titles.keys((key("describe"), "describe"), (key("yaml"), "yaml")) if title else ()
         self.detail_rule.show(((title, ""),) if title else (), keys, active=self._on_detail, warn=stale)
 
-    # Messages of its widgets
+    # Widget messages
 
     def on_descendant_focus(self) -> None:
-        """The heavy rule goes with the focus."""
+        """Highlights the focused pane's rule."""
         if self._ctx is not None:
             self._show()
             self.ui.focus_moved()
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
-        """Other sizes."""
         message.stop()
         self._show()
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
-        """A click on a row of the matrix takes the cursor there."""
+        """Moves the cursor to the clicked row of the matrix."""
         message.stop()
         rows = self.view.lines
         cursor_index = next(

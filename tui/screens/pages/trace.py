@@ -1,4 +1,4 @@
-"""Page of a trace: it runs when the page opens, and ends with it."""
+"""Trace page. The trace starts when the page opens and is cancelled when it closes."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from tui.text.span import BLANK, Line
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
-#: Seconds after which a report is old: whoever comes to the page then wants a new one.
+#: Seconds after which opening the page runs the trace again.
 _MAX_AGE = 10.0
 
 
 class TracePage(FactsPage):
-    """Its place's last step is the source, its argument the target as it is written."""
+    """Traces from the last object of its scope to the target written in its argument."""
 
     TITLE = "trace"
     NEEDS = _NEEDS | {Kind.CONTAINER}
@@ -52,7 +52,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def close(self) -> None:
-        """Ends the trace: the programs on the nodes end their tests by themselves."""
+        """Cancels the trace. The probes on the nodes stop by themselves."""
         if self._test is not None:
             self._test.cancel()
             self._test = None
@@ -63,7 +63,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def _start_trace(self) -> None:
-        """Begins as soon as both ends can be known."""
+        """Starts the trace once the data needed to resolve both endpoints is listed."""
         self.close()
         self._report, self._problem = None, ""
         snapshot = self.ui.cluster.snapshot
@@ -112,7 +112,7 @@ class TracePage(FactsPage):
         )
 
     def clipboard_text(self) -> str:
-        """The mend, where there is one."""
+        """Returns the fix command if there is one."""
         fault = self._report.fault if self._report is not None else None
         return fault.fix if fault is not None and fault.fix else super().clipboard_text()
 
@@ -132,7 +132,7 @@ class TracePage(FactsPage):
         return True
 
     def _open_shell(self) -> None:
-        """Opens a shell on the node that needs the mend."""
+        """Opens a shell on the node that needs the fix."""
         fault = self._report.fault if self._report is not None else None
         nodes = relations(self.ui.cluster.snapshot).node_names
         node_id = next((id for id, name in nodes.items() if fault is not None and name == fault.fix_on), None)
@@ -142,7 +142,7 @@ class TracePage(FactsPage):
             self.ui.hint("nothing is to be mended on another node")
 
     def _reverse(self) -> None:
-        """Traces the other way: what was the target is where packets leave."""
+        """Traces in the opposite direction."""
         snapshot, parsed = self.ui.cluster.snapshot, parse_endpoint(self.location.argument)
         try:
             to = target(snapshot, *parsed) if not isinstance(parsed, str) else parsed

@@ -1,4 +1,4 @@
-"""Who talks to whom: of one object, or of the whole swarm with a drawing of its networks above the pairs."""
+"""Traffic between services: for one object, or for the whole swarm with a network diagram above the pairs."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from tui.text.span import Line
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 
-#: Kinds that tell whose an address is.
+#: Kinds needed to map an address to its owner.
 _ADDRESS_KINDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK})
-#: Seconds between two looks, at least.
+#: Minimum seconds between rebuilds of the list.
 _REBUILD_INTERVAL = 1.0
-#: Rows of the way through one service, where there is no room for the networks; a blank one stands below it.
+#: Height of the path diagram for one service, used if the networks do not fit. Its last row is blank.
 _PATH_ROWS = 3
 
 
@@ -43,9 +43,9 @@ class TrafficPage(ListPage):
         self.pairs_rule = TitleRule(id="pairs-rule")
         self._samples: dict[bool, Traffic] = {}
         self._outdated = False
-        """Whether connections came or went since the list was made."""
+        """Whether connections have changed since the list was built."""
         self._next = 0.0
-        """When it may be made anew."""
+        """Earliest time of the next rebuild."""
 
     def compose(self) -> ComposeResult:
         yield from super().compose()
@@ -59,7 +59,7 @@ class TrafficPage(ListPage):
         return super().has_events and bool(self.location.scope)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """The drawing stands above the panes of the list."""
+        """Places the diagram above the list panes."""
         wide = bool(self.shape.detail_width) and height >= 30
         drawn = (
             0
@@ -87,7 +87,7 @@ class TrafficPage(ListPage):
         return traffic_rows(traffic, snapshot, of) if traffic is not None else ()
 
     def sample(self, tasks: bool) -> Traffic | None:
-        """Who talks to whom as of the last look; the page looks again while it is shown."""
+        """Returns the latest traffic sample. New samples are taken only while the page is shown."""
         if tasks not in self._samples and self.display and self.ctx is not None:
             cluster, ctx = self.ui.cluster, self.ctx
             self._samples[tasks] = cluster.traffic.traffic(ctx.snapshot, ctx.now, tasks=tasks)
@@ -103,7 +103,7 @@ class TrafficPage(ListPage):
     def open(self, location: Location, ctx: RenderContext) -> None:
         self.ui.traffic = self.sample
         self._samples.clear()
-        # From the matrix one comes with a service: the cursor goes to the first pair with it.
+        # The topology matrix passes a service: select the first pair that includes it.
         service = location.cursor if location.cursor is not None and location.cursor.kind is Kind.SERVICE else None
         super().open(replace(location, cursor=None) if service else location, replace(ctx, traffic=self.sample))
         pairs = ((row.key, row.flow) for row in self.table.rows_shown)
@@ -126,7 +126,7 @@ class TrafficPage(ListPage):
         return self._rebuild() or moved
 
     def _rebuild(self) -> bool:
-        """Makes the list anew where it is old, once a second at most."""
+        """Rebuilds the list if it is outdated, at most once a second."""
         started = time.perf_counter()
         if not self._outdated or self.ctx is None or started < self._next:
             return False
@@ -135,7 +135,7 @@ class TrafficPage(ListPage):
         self.table.update(self.ctx)
         self.show_detail()
         self.show_rules()
-        # A list of thousands takes a twentieth of the time at most.
+        # Rebuilding a list of thousands of rows may use at most 5% of the time.
         took = time.perf_counter() - started
         self._next = started + max(_REBUILD_INTERVAL, 20 * took)
         return True
@@ -144,13 +144,13 @@ class TrafficPage(ListPage):
 
     @property
     def numbers(self) -> tuple[int, int]:
-        """Pairs that talk: ports and silent neighbours are rows as well."""
+        """Counts only pairs with traffic; ports and idle neighbours are rows too."""
         return sum(row.has_traffic for row in self.table.rows_shown), sum(
             row.has_traffic for row in self.table.rows_in_scope
         )
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Without the pane that tells what nobody uses, the key that shows it comes first."""
+        """If the pane with the unused networks and ports is hidden, starts with the key that shows it."""
         hidden = not self.has_detail and not self.location.scope
         key = titles.keys((self.ui.keymap.key("pane.detail"), "what nobody used")) if hidden else ()
         return (*key, *((("   ", ""),) if key else ()), *super().title_counts(ctx))
@@ -160,7 +160,7 @@ class TrafficPage(ListPage):
         self._draw()
 
     def _draw(self) -> None:
-        """Draws the networks, or the way through the service under the cursor."""
+        """Draws the networks, or the path through the selected service."""
         width, height = self.map.size
         if self.ctx is None or not height or self.location.scope:
             return

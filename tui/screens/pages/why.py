@@ -11,7 +11,7 @@ from tui.text.span import Line
 
 
 class WhyPage(FactsPage):
-    """Its place's last step is the object."""
+    """Explains the last object of its scope."""
 
     TITLE = "why"
 

@@ -1,4 +1,4 @@
-"""All fields of one object, as YAML or JSON, with search and with the meaning of values."""
+"""All fields of one object as searchable YAML or JSON, with annotated values."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tui.text.span import Line, line
 
 
 class YamlPage(InspectPage):
-    """Its place's argument is ``json`` or ``yaml``. It shows, copies and saves the document without its secrets."""
+    """Shows, copies and saves the document with secrets redacted. Its argument is ``json`` or ``yaml``."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
