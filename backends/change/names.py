@@ -24,7 +24,7 @@ _MAX_NAME, _MAX_DATA_NAME = 63, 64
 # SwarmKit's rules; local networks have different ones. One letter per repetition avoids slow backtracking.
 _NAME = re.compile(r"[a-zA-Z0-9](?:[-_]*[A-Za-z0-9])*\Z")
 _DATA = re.compile(r"[a-zA-Z0-9](?:[\w.-]*[a-zA-Z0-9])?\Z", re.ASCII)
-_Object = TypeVar("_Thing", bound=Findable)
+_Object = TypeVar("_Object", bound=Findable)
 
 
 def _named(objects: Iterable[_Object], text: str) -> list[_Object]:

@@ -16,7 +16,7 @@ from backends.joining.ports import GOSSIP_PORT, manager_port
 from backends.model import Network, Service
 from backends.state.relations import relations
 
-_Response = TypeVar("_Found")
+_Response = TypeVar("_Response")
 #: Timeouts in seconds: for packets and connections, and for a node's response.
 _PACKET_TIMEOUT, _REQUEST_TIMEOUT = 1.2, 5.0
 #: Size of a small packet in bytes, including headers.

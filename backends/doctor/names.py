@@ -36,7 +36,9 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
         message = {
             FaultCause.DNS_BROKEN: f"Docker's name server does not answer in {what} on {node_names}.",
             FaultCause.NAME_NOT_FOUND: f"{name} is not found by name on {node_names}, though its tasks run.",
-            FaultCause.AMBIGUOUS_NAME: f"{name} leads to {what} on {node_names}, too: both have that name on one network.",
+            FaultCause.AMBIGUOUS_NAME: (
+                f"{name} leads to {what} on {node_names}, too: both have that name on one network."
+            ),
             FaultCause.STALE_ENDPOINT: f"{name} still leads to {what} on {node_names}, which no task has any more.",
             FaultCause.FOREIGN_NAME: f"{name} leads to {what} on {node_names}, which is on none of its networks.",
         }[cause]

@@ -101,7 +101,7 @@ class StreamPoller:
                     if key.data is None:
                         with contextlib.suppress(BlockingIOError):
                             wake_reader.recv(4096)
-                    elif not key.data.readable():
+                    elif not key.data.on_readable():
                         selector.unregister(key.fd)
                         key.data.on_unregistered()
 

@@ -294,8 +294,11 @@ def _connections(namespace: _Namespace) -> Iterator[Obj]:
     counts = Counter((one.local, one.remote, one.remote_port, _STATES[one.state]) for one in rows)
     for (local, remote, port, state), count in counts.items():
         yield {"protocol": "tcp", "local": local, "port": 0, "remote": remote, "remote_port": port} | {
-            "state": state, "process": process_of(namespace.container) if state != "closed" else "", "waiting": 0, "count": count,
-        }  # fmt: skip
+            "state": state,
+            "process": process_of(namespace.container) if state != "closed" else "",
+            "waiting": 0,
+            "count": count,
+        }
 
 
 def _node(namespace: _Namespace, request: Obj) -> Obj:

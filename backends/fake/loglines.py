@@ -63,7 +63,10 @@ def _apache(r: random.Random, n: int) -> tuple[int, str]:
 def _nginx(r: random.Random, n: int) -> tuple[int, str]:
     return (
         1,
-        f'10.0.13.{r.randint(2, 9)} - "GET {r.choice(_URL_PATHS)} HTTP/2.0" 200 {r.randint(180, 90000)} {r.random():.3f}',
+        (
+            f'10.0.13.{r.randint(2, 9)} - "GET {r.choice(_URL_PATHS)} HTTP/2.0" 200 {r.randint(180, 90000)} '
+            f"{r.random():.3f}"
+        ),
     )
 
 

@@ -99,7 +99,7 @@ class NetworkFault:
     """Address of the affected container; empty for all."""
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "sentence", redacted_text(self.message))
+        object.__setattr__(self, "message", redacted_text(self.message))
         object.__setattr__(self, "evidence", tuple(map(redacted_text, self.evidence)))
 
     @property

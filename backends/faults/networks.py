@@ -50,7 +50,10 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 reported.add(pair)
                 yield NetworkFault(
                     FaultCause.SUBNET_OVERLAP,
-                    f"{network.name} has {text}, and so has {other.used_by}: its containers do not reach what is there.",
+                    (
+                        f"{network.name} has {text}, and so has {other.used_by}: "
+                        "its containers do not reach what is there."
+                    ),
                     FaultLocation(other.routes[0].node if other.routes else ""),
                     "",
                     "",

@@ -234,7 +234,10 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
             message = f"{listener.process} on {name} has UDP {data}, which the swarm's overlays need."
         elif (listener.port, listener.protocol) in published:
             publisher = published[listener.port, listener.protocol]
-            message = f"{listener.process} on {name} has port {listener.port}, which {publisher} publishes: one of them is not heard."
+            message = (
+                f"{listener.process} on {name} has port {listener.port}, which {publisher} publishes: "
+                "one of them is not heard."
+            )
         else:
             continue
         yield NetworkFault(

@@ -15,7 +15,7 @@ from backends.inside.probes import NodeAccess
 from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.state.relations import relations
 
-_Response = TypeVar("_Found")
+_Response = TypeVar("_Response")
 #: Seconds an engine on a responsive node has to inspect a network before it counts as hung.
 _ENGINE_TIMEOUT = 8.0
 #: The same for a node without a probe; its engine is then not reported as hung.

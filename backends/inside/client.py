@@ -12,7 +12,7 @@ import msgspec
 from backends.api import ExecSession
 from backends.errors import BackendError, BadResponse, Disconnected, TimedOut
 
-_Response = TypeVar("_Found")
+_Response = TypeVar("_Response")
 
 
 class _Envelope(msgspec.Struct, frozen=True):

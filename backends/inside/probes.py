@@ -20,7 +20,7 @@ from backends.model import LinkState
 if TYPE_CHECKING:
     from backends.api import Cluster, ExecSession
 
-_Response = TypeVar("_Found")
+_Response = TypeVar("_Response")
 #: Seconds that a probe may take to start.
 _START_TIMEOUT = 12.0
 #: Seconds that a running probe has to respond before its node counts as disconnected.

@@ -124,13 +124,17 @@ class JoinOperation:
             await self.follow()
         elif outcome.state is OutcomeState.UNKNOWN:
             self._update(
-                done="join", phase=JoinPhase.PENDING, message=outcome.message, hint=outcome.hint, said=engine_error
+                done="join",
+                phase=JoinPhase.PENDING,
+                message=outcome.message,
+                hint=outcome.hint,
+                engine_error=engine_error,
             )
         else:
             self._refused(outcome.message, outcome.hint, engine_error)
 
     def _refused(self, message: str, hint: str = "", engine_error: str = "") -> None:
-        self._update(phase=JoinPhase.REFUSED, message=message, hint=hint, said=engine_error)
+        self._update(phase=JoinPhase.REFUSED, message=message, hint=hint, engine_error=engine_error)
 
     async def follow(self) -> None:
         """Watches the join until the node is ready; returns at once for a pending one."""
@@ -149,7 +153,7 @@ class JoinOperation:
             phase=JoinPhase.JOINED,
             message=f"{node.name} is ready as a {node.role}, in {took:.1f} s.",
             hint="",
-            said="",
+            engine_error="",
         )
 
     async def poll(self) -> bool:
@@ -157,15 +161,15 @@ class JoinOperation:
         try:
             member = (await self.target.engine.info()).swarm
         except BackendError as error:
-            self._update(there="", asked=self.clock.time(), message=f"Its engine does not answer: {error}")
+            self._update(node_state="", polled_at=self.clock.time(), message=f"Its engine does not answer: {error}")
             return False
-        self._update(there=member.state, asked=self.clock.time(), node_id=member.node_id)
+        self._update(node_state=member.state, polled_at=self.clock.time(), node_id=member.node_id)
         if member.state != "active":
             if member.state in ("", "inactive"):
                 self._update(phase=JoinPhase.ENDED, message="It is a plain engine: the attempt has ended.", hint="")
             elif member.state == "error":
                 message = f"{self.target.login} has not joined, and its engine has given up."
-                self._update(phase=JoinPhase.GAVE_UP, message=message, hint="", said=member.error)
+                self._update(phase=JoinPhase.GAVE_UP, message=message, hint="", engine_error=member.error)
             elif self.progress.phase is JoinPhase.RUNNING:
                 self._update(
                     phase=JoinPhase.PENDING, message=member.error or "It is not in the swarm yet, but still trying."
@@ -220,7 +224,7 @@ class JoinOperation:
         outcome = await self.sender.send(leave, self.target.engine, self.target.login)
         if outcome.state is OutcomeState.DONE:
             self._update(
-                phase=JoinPhase.ENDED, message="The attempt was ended: it is a plain engine.", hint="", said=""
+                phase=JoinPhase.ENDED, message="The attempt was ended: it is a plain engine.", hint="", engine_error=""
             )
         else:
             self._update(message=outcome.message, hint=outcome.hint)

@@ -17,7 +17,7 @@ from backends.joining.machine import Facts, Machine
 from backends.joining.probers import Prober, prober_on
 from backends.model import Node
 
-_Result = TypeVar("_Found")
+_Result = TypeVar("_Result")
 #: Default manager port, and the gossip port of all nodes.
 MANAGER_PORT, GOSSIP_PORT = 2377, 7946
 #: Seconds that datagrams may take, and seconds between polls for them.

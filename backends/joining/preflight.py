@@ -72,7 +72,7 @@ async def run_preflight(
     candidate = PortEnd(target.login, address, machine, facts)
     ends = await asyncio.gather(*(_end(node, connector, manager_facts, snapshot) for node in nodes_to_try(snapshot)))
     data_port = snapshot.swarm.data_path_port if snapshot.swarm is not None else 4789
-    update(tried=await check_ports(candidate, ends, data_port=data_port))
+    update(ports=await check_ports(candidate, ends, data_port=data_port))
     return results
 
 

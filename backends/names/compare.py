@@ -41,7 +41,7 @@ class NameComparison:
 
     entry: NameEntry
     state: NameState
-    answers: tuple[answers.Named, ...] = ()
+    answers: tuple[responses.LookupResult, ...] = ()
     fault: NetworkFault | None = None
     addresses: ExpectedAddresses | None = None
     """Expected addresses on the network that the answer belongs to."""

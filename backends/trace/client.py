@@ -107,7 +107,8 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
             if held > tracked and len(balancer.connections) < MAX_CONNECTIONS:
                 yield pair.fault(
                     FaultCause.IDLE_TIMEOUT,
-                    f"{pair.a.name} holds {plural(held - tracked, 'connection')} to {pair.target.name} for open that its "
+                    f"{pair.a.name} holds {plural(held - tracked, 'connection')} to {pair.target.name} for open that "
+                    "its "
                     "load balancer has forgotten.",
                     command_line(
                         "docker service update --sysctl-add net.ipv4.tcp_keepalive_time=600", pair.evidence.source.name

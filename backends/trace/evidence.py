@@ -19,7 +19,7 @@ from backends.ssh.names import is_address
 from backends.state.relations import relations
 from backends.trace.ends import STARTING_STATES, TraceEnd, TraceEndpoint
 
-_Response = TypeVar("_Found", bound=msgspec.Struct)
+_Response = TypeVar("_Response", bound=msgspec.Struct)
 #: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
 _WATCH_SHORT, _WATCH_MEDIUM, _WATCH_LONG = 0.5, 0.8, 4.0
 #: Size of a small packet, and the sizes tried to find the path MTU, in bytes.

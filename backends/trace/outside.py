@@ -139,7 +139,10 @@ def _published(pair: Pair) -> HopOutcome:
             return failed(PUBLISHED, fault)
     bound_to = _own_listeners(pair)
     if _connect_result(pair) not in ("", "open") and bound_to and not bound_to & {"0.0.0.0", "::", pair.address}:
-        message = f"Port {pair.port} of {_target_node(pair)} is open on {listing(sorted(bound_to))} alone, not on {pair.address}."
+        message = (
+            f"Port {pair.port} of {_target_node(pair)} is open on {listing(sorted(bound_to))} alone, "
+            f"not on {pair.address}."
+        )
         hint = "a port published as 127.0.0.1:PORT:PORT is for the node itself; PORT:PORT is for all"
         return failed(
             PUBLISHED, pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", "", hint, node=_target_node(pair))
@@ -309,7 +312,10 @@ def _over_mesh(pair: Pair) -> NetworkFault | None:
             backend_node = pair.evidence.view.name(backend.node_id)
             return pair.fault(
                 FaultCause.VXLAN_BLOCKED,
-                f"{_target_node(pair)} does not reach {backend.name} on {backend_node}, to which it hands port {pair.port}.",
+                (
+                    f"{_target_node(pair)} does not reach {backend.name} on {backend_node}, "
+                    f"to which it hands port {pair.port}."
+                ),
                 pair.allow_command(backend.node_id, pair.address, f"{pair.evidence.view.data_port} udp"),
                 backend_node,
                 f"{ping.host}, its address in the routing mesh, is silent",

@@ -66,7 +66,10 @@ def check_task(pair: Pair) -> HopOutcome:
         if cut := unreachable_node_fault(pair, starting.node_id):
             return failed(TASK, cut)
         name, node = index.task_name(starting), pair.evidence.view.name(starting.node_id)
-        message = f"{name} has been {starting.state} on {node} for {pair.evidence.view.age(starting):.0f} s, and does not run yet."
+        message = (
+            f"{name} has been {starting.state} on {node} for {pair.evidence.view.age(starting):.0f} s, "
+            "and does not run yet."
+        )
         fix = "journalctl -u docker --since -5min"
         return failed(
             TASK, pair.fault(FaultCause.NO_RUNNING_TASK, message, fix, node, ":doctor examines that node", node=node)
@@ -284,7 +287,10 @@ def _refused_fault(pair: Pair, listeners: list[responses.Socket]) -> NetworkFaul
         message = f"{program} in {name} listens on IPv6 alone, and is called by IPv4."
         return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it has to listen on 0.0.0.0 too", node=node)
     if all(one.local not in ("0.0.0.0", "::", pair.address) for one in listeners):
-        message = f"{program} in {name} listens on {listing([_format_socket(one) for one in listeners])} only, not on {pair.address}."
+        message = (
+            f"{program} in {name} listens on {listing([_format_socket(one) for one in listeners])} only, "
+            f"not on {pair.address}."
+        )
         hint = "it has to listen on 0.0.0.0 to be heard on all of its networks"
         return pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", node, hint, node=node)
     message = (

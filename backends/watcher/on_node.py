@@ -322,7 +322,7 @@ class WatchedNode:
 
     def __init__(self) -> None:
         self.root = CGROUPS + ("/cpuacct" if VERSION == 1 else "")
-        self.containers = {}  # type: dict[str, Container]
+        self.containers = {}  # type: dict[str, WatchedContainer]
         self.parents = []  # type: list[str]
         self.listed = []  # type: list[list[str]]
         self.walk = 0.0
@@ -418,7 +418,7 @@ class Program:
         self.own = WatchedContainer("", "")
         self.own.process, self.own.here = os.open(PROC + "/self", os.O_RDONLY), True
         self.sockets = {}  # type: dict[str, Sockets]
-        self.turn = []  # type: list[Container] # those whose sockets are still to be read in this round
+        self.turn = []  # type: list[WatchedContainer] # those whose sockets are still to be read in this round
         self.input = b""
 
     def run(self) -> None:

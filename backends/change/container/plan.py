@@ -78,7 +78,10 @@ def action_planner(
         idle = [one.name for one in targets if needs_running is not None and (one.state in RUNNING) != needs_running]
         if idle:
             lines.append(
-                f"{listing(idle)} {'runs already' if needs_running is False else 'does not run'}: nothing changes there."
+
+                    f"{listing(idle)} {'runs already' if needs_running is False else 'does not run'}: "
+                    "nothing changes there."
+
             )
         return PlanSummary(
             title(verb, request.names, snapshot),
@@ -220,7 +223,10 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
     reason = "stopped container matches the filter" if "filter" in request.options else "container is stopped"
     task_count = sum(bool(one.service_id) for one in targets)
     notes = (
-        f"{plural(task_count, 'container')} of past tasks {'is' if task_count == 1 else 'are'} among them: their logs go.",
+        (
+            f"{plural(task_count, 'container')} of past tasks {'is' if task_count == 1 else 'are'} among them: "
+            "their logs go."
+        ),
     )
     return PlanSummary(
         f"Remove {plural(len(targets), 'stopped container')}{on_node(snapshot)}",

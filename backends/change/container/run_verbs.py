@@ -19,7 +19,7 @@ _BOTH: Mapping[str, Any] = MappingProxyType(
         "check": run_check.check,
         "undo": run_plan.undo,
         "needs": frozenset({Kind.CONTAINER}),
-        "look": run_compile.verify_write,
+        "probe": run_compile.verify_write,
         "stays": run_compile.describe_leftovers,
         "alone": True,
         "interspersed": False,

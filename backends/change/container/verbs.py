@@ -58,7 +58,7 @@ async def _exit_codes(
 
 #: Settings shared by the verbs that act on containers of one node.
 _COMMON: Mapping[str, Any] = MappingProxyType(
-    {"sources": (Source.CONTAINER,), "node": _node, "alone": True, "look": compile.verify_write}
+    {"sources": (Source.CONTAINER,), "node": _node, "alone": True, "probe": compile.verify_write}
 )
 _PAUSED = frozenset({"paused"})
 _STOPPED = frozenset({"created", "exited", "dead", "removing"})

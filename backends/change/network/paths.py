@@ -76,7 +76,10 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
     lost = [name for name in others if name not in shared_networks]
     by = listing(list(dict.fromkeys(shared_networks[name] for name in still_connected)), 2)
     if not lost:
-        return f"{listing(still_connected, 4)} still {'reaches' if len(still_connected) == 1 else 'reach'} it over {by}; open connections break."
+        return (
+            f"{listing(still_connected, 4)} still {'reaches' if len(still_connected) == 1 else 'reach'} it over {by}; "
+            "open connections break."
+        )
     ports = listing([f"{p.container_port}/{p.protocol}" for p in _exposed_ports(container)], 3)
     still = (
         f"; {listing(still_connected, 2)} still {'does' if len(still_connected) == 1 else 'do'} over {by}"

@@ -502,7 +502,8 @@ def _capacity(view: FormView, cells: int) -> list[Line]:
     nodes = max(1, len(view.snapshot.nodes))
     available = max(0, count - nodes)
     text = (
-        f"{number(count)} = services + tasks + one per node: about {number(available // 2)} services of one replica, or "
+        f"{number(count)} = services + tasks + one per node: about {number(available // 2)} services of one replica, "
+        "or "
         f"{number(max(0, available // 11))} of ten, on {plural(nodes, 'node')}"
     )
     return [*rows, *wrapped(text, cells, limit=4)]

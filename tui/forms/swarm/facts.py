@@ -261,8 +261,12 @@ def _machine(view: FormView, cells: int) -> list[Line]:
         out += [cut_line(caution(f"the kernel lacks {listing(facts.missing, 3)}"), cells)]
     else:
         out.append(good(listing(MODULES, 3)))
-    busy = [f"{port}/{kind}" for kind, ports in (("tcp", facts.tcp), ("udp", facts.udp)) for port in _required_ports(view, kind)
-            if ports is not None and port in ports]  # fmt: skip
+    busy = [
+        f"{port}/{kind}"
+        for kind, ports in (("tcp", facts.tcp), ("udp", facts.udp))
+        for port in _required_ports(view, kind)
+        if ports is not None and port in ports
+    ]
     if busy:
         out.append(bad(f"{listing(busy, 3)} in use"))
     elif facts.tcp is not None:

@@ -144,7 +144,7 @@ class NamesPage(ListPage):
         from backends.names.targets import backend_sets, ping_backends
 
         row, names = self.table.cursor_row, self._names
-        if row is None or names is None or row.known.name != name or name in self._tried:
+        if row is None or names is None or row.entry.name != name or name in self._tried:
             return
         self._tried.add(name)
         results = await ping_backends(self.ui.cluster, tuple(backend_sets(row, names.view)))
@@ -155,8 +155,8 @@ class NamesPage(ListPage):
     def _trace(self) -> None:
         row = self.one_row()
         if row is not None:
-            port = f":{row.known.host.port}" if row.known.host is not None and row.known.host.port else ""
-            self.ui.go(Location("trace", self.location.scope, argument=f"{row.known.name}{port}"))
+            port = f":{row.entry.host.port}" if row.entry.host is not None and row.entry.host.port else ""
+            self.ui.go(Location("trace", self.location.scope, argument=f"{row.entry.name}{port}"))
 
     def _copy_fix(self) -> None:
         row = self.one_row()
@@ -188,7 +188,7 @@ class NamesPage(ListPage):
         from backends.names.targets import backend_sets
         from tui.details.names import sibling_rows, targets
 
-        name, beside = row.known.name, bool(self.targets_view.size.height)
+        name, beside = row.entry.name, bool(self.targets_view.size.height)
         if name not in self._tried:
             self.set_timer(_PROBE_DELAY, lambda: self.ui.start_task(self._probe(name), "names"))
         backends = tuple(replace(one, pinged=self._pinged.get(name, {})) for one in backend_sets(row, names.view))

@@ -79,7 +79,7 @@ class TracePage(FactsPage):
                 raise LookupError(parsed)
             to = target(snapshot, *parsed)
             ends = [end_of(snapshot, source), *((end_of(snapshot, to),) if isinstance(to, Key) else ())]
-            nodes = [endpoint.node_id for end in ends for endpoint in end.spots]
+            nodes = [endpoint.node_id for end in ends for endpoint in end.endpoints]
             nodes += snapshot.nodes if to == "" else ()
             if await prepare_node_access(self.ui, dict.fromkeys(nodes)):
                 self._report = await trace(self.ui.cluster, source, to, parsed[1], parsed[2])
