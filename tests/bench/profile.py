@@ -29,12 +29,12 @@ PARTS = {
     "listings: plan": "backends.state.feed.agenda:Agenda.next",
     "listings: fold": "backends.state.fold.fold:fold_listing",
     "indices": "backends.state.grouping:Grouping._advance",
-    "health of services": "backends.state.evaluation:_Services.of",
-    "findings, alarms": "tui.screens.alarms:AlarmWatch.look",
+    "health of services": "backends.state.evaluation:_ServiceHealthCache.of",
+    "findings, alarms": "tui.screens.alarms:AlarmWatcher.check",
     "figures": "backends.watcher.watchers:Watchers._publish",
     "rows": "tui.tables.model:TableModel.update",
     "frames": "tui.bridge:Bridge.flush",
-    "ages": "tui.bridge:Bridge._ticked",
+    "ages": "tui.bridge:Bridge._on_tick",
     "rest of the loop, painting": "asyncio:Handle._run",
 }
 

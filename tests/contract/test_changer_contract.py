@@ -143,11 +143,11 @@ async def test_a_plan_uses_the_role_that_the_engine_has_now(desk: Desk) -> None:
     # WHEN it is unlocked THEN the plan does not fail on the swarm's listings
     around = replace(AROUND, read_input=desk.server.world.unlock_key.encode)
     changer = remembering(unlocked)
-    outcome = await changer.take(await changer.prepare(parse_line("docker swarm unlock"), around, meant=()))
+    outcome = await changer.submit(await changer.prepare(parse_line("docker swarm unlock"), around, expected=()))
     assert outcome.state is OutcomeState.DONE
     # WHEN a drain is planned before the next snapshot THEN it knows the tasks that move
     drain = parse_line("docker node update --availability drain worker-1")
-    assert (await remembering(locked).prepare(drain, AROUND, meant=())).plan.drain.moved
+    assert (await remembering(locked).prepare(drain, AROUND, expected=())).plan.drain.moved
 
 
 async def test_a_change_is_followed_to_its_end_and_written_down(desk: Desk) -> None:

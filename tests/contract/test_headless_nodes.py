@@ -134,7 +134,7 @@ async def test_a_name_that_several_nodes_have_needs_the_node(swarm: Swarm, capfd
 async def test_a_command_on_all_replicas(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
     # GIVEN a service with three replicas, WHEN a command is run on all that says something else in each
     code = await exec_all.run(
-        swarm.cluster, given("exec", target="webapp1", all=True, words=("sh", "-c", "hostname; exit 2")), Style()
+        swarm.cluster, given("exec", target="webapp1", all=True, positionals=("sh", "-c", "hostname; exit 2")), Style()
     )
     rows = told(capfd)
     ran = [row for row in rows if "unasked" not in row]

@@ -46,7 +46,7 @@ def test_before_the_first_frame_nothing_heavy_is_read() -> None:
         "from tui.config import Settings, keymap_of\n"
         "import tui.app, tui.screens.pages.overview, tui.screens.pages.list\n"
         "composition = Composition(parse(['-H', 'unix:///nowhere.sock']), Settings())\n"
-        "composition.first(); keymap_of(Settings())\n"
+        "composition.initial_session(); keymap_of(Settings())\n"
     )
     # THEN the engine library's and the documentation's weight is still outside
     assert loaded & HEAVY == set()
@@ -61,7 +61,7 @@ def test_what_changes_things_is_read_when_it_is_first_needed() -> None:
         "from tui.config import Settings, keymap_of\n"
         "import tui.app, tui.screens.main, tui.screens.pages.overview, tui.screens.pages.list\n"
         "import tui.actions.line.command\n"
-        "Composition(parse(['--demo']), Settings()).first(); keymap_of(Settings())\n"
+        "Composition(parse(['--demo']), Settings()).initial_session(); keymap_of(Settings())\n"
         f"print(sorted(name for name in sys.modules if name.startswith({CHANGING!r})))"
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=120)
@@ -93,26 +93,26 @@ HEAVY = set({heavy!r})
 async def main():
     # On a busy machine the start takes longer than what was fetched beforehand is fresh, and than the SDK is held back.
     from backends.engine import client, prefetch
-    prefetch.FRESH = client.REST = 600.0
+    prefetch.MAX_AGE = client.FIRST_PAINT_TIMEOUT = 600.0
     from tui.cli import parse
     from tui.bootstrap import Composition
     from tui.config import Settings, keymap_of
     from tui.app import DnetApp
-    from tui.locations import Place
-    from tui.start.first_requests import first_answers
+    from tui.locations import Location
+    from tui.start.first_requests import send_first_requests
     seen = []
     async with FakeServer("quiet") as server:
         options = parse(["-H", f"unix://{{server.socket_path}}", "--view", "containers"])
         composition = Composition(options, Settings())
-        session, _ = composition.first(first_answers(options))
-        told = session.shown
+        session, _ = composition.initial_session(send_first_requests(options))
+        told = session.on_shown
         def shown():
             seen.append(sorted(HEAVY & {{name.partition(".")[0] for name in sys.modules}}))
             rows = len(app.main.page.table.keys)
             seen.append(rows)
             told()
-        session = replace(session, shown=shown)
-        app = DnetApp(session, composition, keymap_of(Settings())[0], start=Place("containers"))
+        session = replace(session, on_shown=shown)
+        app = DnetApp(session, composition, keymap_of(Settings())[0], start=Location("containers"))
         async with app.run_test(size=(120, 36)) as pilot:
             while len(seen) < 2:
                 await pilot.pause(0.01)

@@ -26,7 +26,7 @@ OWN_QUOTING = {
     "tui/headless/plan.py",
 }
 #: Expressions that are quoted already.
-QUOTED = re.compile(r"quoting\.|command_line\(|quoted_|plan\.shown$")
+QUOTED = re.compile(r"quoting\.|command_line\(|quoted_|plan\.redacted_command$")
 #: Stands for an interpolated value that is not quoted.
 VALUE = "\0"
 _VERBS = "run|exec|cp|rm|rmi|logs|inspect|start|stop|restart|kill|unpause|port|login|pull|create|events|tag"

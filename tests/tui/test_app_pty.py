@@ -185,12 +185,12 @@ def test_it_ends_where_the_terminal_takes_nothing(run: Callable[[str], Program])
     # GIVEN a terminal that nobody reads from any more, as after ctrl+s or behind a dead connection
     program = run(
         "import sys; from tui.cli import main\n"
-        "from tui.terminal.driver import _Screen\n"
+        "from tui.terminal.driver import _TerminalWriter\n"
         "import threading\n"
-        "before = _Screen.flush\n"
+        "before = _TerminalWriter.flush\n"
         "def flush(self):\n"
-        "    (threading.Event().wait() if any('?1049l' in text for text in self._due) else before(self))\n"
-        "_Screen.flush = flush\n"
+        "    (threading.Event().wait() if any('?1049l' in text for text in self._pending) else before(self))\n"
+        "_TerminalWriter.flush = flush\n"
         "sys.exit(main(['--demo', '--view', 'services']))"
     )
     program.read(lambda written: b"edge_traefik" in written)

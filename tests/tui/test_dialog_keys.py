@@ -47,7 +47,7 @@ OTHER_KEYS = [
     "delete",
 ]
 #: A base class, and a panel beside the log that has no buttons and asks nothing.
-NO_DIALOGS = {"QuestionContent", "LogSources"}
+NO_DIALOGS = {"QuestionDialog", "LogSourcesDialog"}
 
 
 def subclasses(base: type) -> Iterator[type]:
@@ -103,7 +103,7 @@ def answers(s: Stage, dialog: Any, *keys: str) -> list[bool]:
         screen.prompt_pane.open(dialog)
     else:
         yes = dialog.yes
-        dialog.at, dialog.chosen = dialog.fields, lambda act: given.append(act == yes)
+        dialog.at, dialog.on_button = dialog.fields, lambda act: given.append(act == yes)
         screen.dialog.open(dialog)
     for key in keys:
         screen.on_key(events.Key(key, None))
@@ -140,7 +140,7 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
             for key in ("n", "escape", "ctrl+c"):
                 assert answers(s, factory(), key) == [False], (name, key)
             # AND no other key confirms, however often it is pressed; r only reads a faulty file again
-            others = [key for key in OTHER_KEYS if (name, key) != ("FileError", "r")]
+            others = [key for key in OTHER_KEYS if (name, key) != ("FileErrorDialog", "r")]
             assert True not in answers(s, factory(), *(key for key in others for _ in range(2))), name
             # AND a key that means nothing says which do
             hints.clear()

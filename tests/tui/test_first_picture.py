@@ -23,7 +23,7 @@ time.time = lambda now=time.time(): now
 from backends.engine import prefetch
 from tui.start import opening
 from tui.cli import main
-prefetch.FRESH = prefetch.REST = opening._GRACE = 600.0
+prefetch.MAX_AGE = prefetch.FIRST_PAINT_TIMEOUT = opening._GRACE = 600.0
 folder, load, write = sys.argv[1], opening.Opening.load, opening.write
 def until(name):
     while not os.path.exists(f"{folder}/{name}"):
@@ -42,14 +42,14 @@ sys.exit(main(sys.argv[2:]))
 #: The feed lists nothing until the file ``list`` is there; keys wait for it for so many polls.
 _LATE_FEED = """
 import asyncio, os, sys
-from backends.state.feed.fetcher import Asker
+from backends.state.feed.fetcher import Fetcher
 from tui.start import takeover
-takeover._FEED_POLLS, list_now = {polls}, Asker._list
+takeover._FEED_POLLS, list_now = {polls}, Fetcher._list
 async def list_late(*arguments):
     while not os.path.exists(sys.argv[1] + "/list"):
         await asyncio.sleep(0.005)
     await list_now(*arguments)
-Asker._list = list_late
+Fetcher._list = list_late
 """
 _MODES = re.compile(r"\x1b\[[?><][0-9;$]*[a-z]|\x1b\].*?(\x07|\x1b\\)")
 

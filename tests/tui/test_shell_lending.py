@@ -119,10 +119,10 @@ async def test_whoever_is_back_may_open_the_next_shell_at_once(monkeypatch: pyte
         main=SimpleNamespace(
             cluster=SimpleNamespace(snapshot=Snapshot()),
             hint=lambda _: None,
-            say=lambda text, bad: said.append(text),
-            asking=SimpleNamespace(cause=lambda _: None, done=lambda _: None),
+            show_message=lambda text, bad: said.append(text),
+            prompts=SimpleNamespace(expect_login=lambda _: None, done=lambda _: None),
             typed_ahead=TypedAhead(),
-            begin=lambda work, _: tasks.append(asyncio.create_task(work)),
+            start_task=lambda work, _: tasks.append(asyncio.create_task(work)),
         ),
         session=SimpleNamespace(mark=""),
     )

@@ -156,17 +156,17 @@ def test_brought_back_from_the_background_it_is_drawn_and_takes_keys() -> None:
 #: Runs the program with a second SIGCONT handled just after the first read of the terminal's modes on resuming.
 _SECOND_SIGCONT = """
 import runpy, signal, sys, termios
-from tui.terminal.driver import LendingDriver
-read, resume = termios.tcgetattr, LendingDriver.resume_application_mode
+from tui.terminal.driver import HandoverDriver
+read, resume = termios.tcgetattr, HandoverDriver.resume_application_mode
 def read_then_signal(descriptor):
     termios.tcgetattr = read
     modes = read(descriptor)
     signal.raise_signal(signal.SIGCONT)
     return modes
 def resume_once(self):
-    LendingDriver.resume_application_mode, termios.tcgetattr = resume, read_then_signal
+    HandoverDriver.resume_application_mode, termios.tcgetattr = resume, read_then_signal
     resume(self)
-LendingDriver.resume_application_mode = resume_once
+HandoverDriver.resume_application_mode = resume_once
 runpy.run_module("tui.cli", run_name="__main__")
 """
 
@@ -227,7 +227,7 @@ def test_the_sign_goes_though_the_screen_that_had_the_key_was_closed() -> None:
     # GIVEN that the call which a key leaves for after its frame is lost, as it is on a screen that closes
     code = (
         "from tui.cli import main; from tui.frame.driver import FrameDriver\n"
-        "FrameDriver._typed = lambda self, message: self._app.post_message(message)\n"
+        "FrameDriver._post_input = lambda self, message: self._app.post_message(message)\n"
         f"main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
@@ -263,8 +263,8 @@ def test_what_is_closed_leaves_the_screen_though_a_hidden_widget_has_changed() -
     code = (
         "from tui.cli import main; from tui.screens.main import MainScreen\n"
         "def on_key(self, event):\n"
-        "    if event.key == 'j': return self.toast.say('Soon gone')\n"
-        "    self._compositor.update_widgets({self.box}); self.toast.hide(); self.page.rule.size\n"
+        "    if event.key == 'j': return self.toast.show_message('Soon gone')\n"
+        "    self._compositor.update_widgets({self.dialog}); self.toast.hide(); self.page.rule.size\n"
         f"MainScreen.on_key = on_key; main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code], columns=80, rows=24) as program:
@@ -286,7 +286,7 @@ def test_a_window_that_is_back_at_its_size_is_painted_anew(terminal: TerminalPro
 
 def test_a_page_is_sent_once() -> None:
     # GIVEN a machine that finishes each page in time
-    code = f"from tui.frame import driver; from tui.cli import main; driver._GATHER = 60; main({_RUN[3:]!r})"
+    code = f"from tui.frame import driver; from tui.cli import main; driver._MAX_BATCH_TIME = 60; main({_RUN[3:]!r})"
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))
         for key, words in (
@@ -341,8 +341,8 @@ def test_no_object_is_changed_while_the_screen_is_behind(tmp_path: Path) -> None
     code = (
         "from pathlib import Path; from tui.frame.driver import Backlog; from tui.cli import main\n"
         f"Backlog.is_long = lambda self: Path({str(taken)!r}).exists() and not Path({str(asked)!r}).touch()\n"
-        "from tui.frame.input_guard import Hearing\n"
-        f"Hearing.interrupt = lambda self: Path({str(taken)!r}).unlink(missing_ok=True)\n"
+        "from tui.frame.input_guard import InputGuard\n"
+        f"InputGuard.interrupt = lambda self: Path({str(taken)!r}).unlink(missing_ok=True)\n"
         f"main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:

@@ -187,10 +187,8 @@ def node_id(snapshot: Snapshot, node: str) -> str:
         candidates = [n for n in snapshot.nodes.values() if n.id.startswith(node)]
     if len(candidates) > 1:
         raise UsageError(
-
-                f"{len(candidates)} nodes are called {node}; give the ID: "
-                f"{', '.join(n.id for n in candidates[:_MAX_LISTED])}"
-
+            f"{len(candidates)} nodes are called {node}; give the ID: "
+            f"{', '.join(n.id for n in candidates[:_MAX_LISTED])}"
         )
     if not candidates:
         raise NotFound(str(find(snapshot, node, (Kind.NODE,))), status=404, hint=snapshot.manager_problem)

@@ -143,7 +143,7 @@ class DialogWidget(Widget):
     """Shows one dialog at a time. Keys are routed by the screen, not by Textual's focus."""
 
     DEFAULT_CSS = """
-    Box { layer: over; display: none; position: absolute; }
+    DialogWidget { layer: over; display: none; position: absolute; }
     """
 
     def __init__(self, *, id: str) -> None:

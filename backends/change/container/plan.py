@@ -78,10 +78,8 @@ def action_planner(
         idle = [one.name for one in targets if needs_running is not None and (one.state in RUNNING) != needs_running]
         if idle:
             lines.append(
-
-                    f"{listing(idle)} {'runs already' if needs_running is False else 'does not run'}: "
-                    "nothing changes there."
-
+                f"{listing(idle)} {'runs already' if needs_running is False else 'does not run'}: "
+                "nothing changes there."
             )
         return PlanSummary(
             title(verb, request.names, snapshot),

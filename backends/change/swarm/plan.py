@@ -108,10 +108,8 @@ def _rotation_summary(title: str, texts: tuple[str, tuple[str, str]], snapshot: 
     cautions = []
     if texts is _AUTHORITY and not_ready:
         cautions.append(
-
-                f"{listing(not_ready, 3)} would get a new certificate only once back: "
-                "the rotation ends when all nodes have one."
-
+            f"{listing(not_ready, 3)} would get a new certificate only once back: "
+            "the rotation ends when all nodes have one."
         )
     return PlanSummary(f"Rotate {title}", (texts[0],), facts=tuple(facts), cautions=tuple(cautions))
 

@@ -338,12 +338,12 @@ def test_what_is_noted_of_an_alarm_goes_with_it() -> None:
 async def test_unread_alarms_are_counted_and_not_kept() -> None:
     screen = MagicMock()
     screen.toast.text = ""
-    screen.toast.say.side_effect = lambda text, _: setattr(screen.toast, "text", text)
+    screen.toast.show_message.side_effect = lambda text, _: setattr(screen.toast, "text", text)
     watch = AlarmWatcher(screen)
     watch.state = Alarms()
     alarm = Alarm(rule="leader", about="", key=Key(Kind.NODE, ""), name="", severity="warn", why="", since=NOW)
     for n in range(20):
         watch.notify([replace(alarm, name=f"n{n}", severity="err" if n == 10 else "warn")])
     assert screen.toast.text.startswith("20 alarms: n0, n1, n2 and 17 more")
-    assert screen.toast.say.call_args.args[1] == "err"
+    assert screen.toast.show_message.call_args.args[1] == "err"
     assert len(watch._unread) == 5

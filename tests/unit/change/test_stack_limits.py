@@ -15,8 +15,8 @@ SERVICES = "services: {a: {image: busybox}}\n"
 PROGRAM = """
 import json, os, resource, sys
 from backends.change.cli.flag_error import BadCommand
-from backends.change.cli.environment import Surroundings
-from backends.change.stack.compose_file import explained, silent_values
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.stack.compose_file import locate_cli_error, variable_warnings
 from backends.change.stack.limits import check_referenced_files, checked_file
 
 resource.setrlimit(resource.RLIMIT_DATA, (256 << 20, 256 << 20))
@@ -24,10 +24,10 @@ resource.setrlimit(resource.RLIMIT_CPU, (20, 20))
 environ, results = {"BIG": "x" * 100_000}, {}
 for path in sys.argv[1:]:
     try:
-        file = checked_file(path, Surroundings().file(path, "compose-file"), environ)
+        file = checked_file(path, CommandEnvironment().file(path, "compose-file"), environ)
         check_referenced_files(file, os.path.dirname(path))
-        assert len(list(silent_values(file, environ))) < 100
-        assert len(explained(f"invalid size: {file.text}", [file]).sentence) < 2000
+        assert len(list(variable_warnings(file, environ))) < 100
+        assert len(locate_cli_error(f"invalid size: {file.text}", [file]).message) < 2000
         result = "accepted"
     except BadCommand as refused:
         (error,) = refused.errors

@@ -66,5 +66,5 @@ def test_a_node_that_is_missing_in_many_logs_is_told_once() -> None:
 
 def test_nothing_is_chosen_where_nothing_runs() -> None:
     # GIVEN the list of replicas of a service that has none: whoever chose "" would never see a line
-    page = SimpleNamespace(replicas={}, chosen=frozenset[str]())
+    page = SimpleNamespace(replicas={}, selected_replicas=frozenset[str]())
     assert not LogSourcesDialog(cast(Any, None), cast(Any, page)).press("space", " ")
