@@ -48,7 +48,7 @@ def test_an_own_command_gets_the_fields_of_the_row_as_words(tmp_path: Path) -> N
     # THEN the field is a part of one word, whatever is in it
     context = on()
     key = next(service.key for service in context.snapshot.services.values())
-    words = action.run.words(context.snapshot, key)  # type: ignore[attr-defined]
+    words = action.run.argv(context.snapshot, key)  # type: ignore[attr-defined]
     assert words == ("trivy", f"x {context.snapshot.services[key.id].name}; y")
 
 

@@ -157,10 +157,10 @@ class ScriptedEngine:
         self._parts += 1
         self._bytes += size
 
-    def slow(self, since: float) -> None:
+    def report_slow(self, since: float) -> None:
         self.told_slow.append(since)
 
-    async def accepts(self) -> bool:
+    async def accepts_connections(self) -> bool:
         return self.accepting
 
     def cut(self) -> None:

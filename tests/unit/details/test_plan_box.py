@@ -27,7 +27,7 @@ class Screen:
         self.hints: list[str] = []
         self.copied: list[str] = []
         self.changed: list[str] = []
-        self.box = self
+        self.dialog = self
 
     def close(self) -> None: ...
 

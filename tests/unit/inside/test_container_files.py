@@ -19,9 +19,9 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="nodes run Linux
 #: Prints what the program on a node reads below a root directory, with 200 MB of memory.
 READ = """
 import json, resource, sys
-from backends.inside.on_node.sending import Resolver
+from backends.inside.on_node.sending import ResolverConfig
 resource.setrlimit(resource.RLIMIT_AS, (200 << 20, 200 << 20))
-print(json.dumps(vars(Resolver(sys.argv[1], ["db"])), default=list))
+print(json.dumps(vars(ResolverConfig(sys.argv[1], ["db"])), default=list))
 """
 
 

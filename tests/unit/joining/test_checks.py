@@ -46,7 +46,7 @@ def looked(**more: Any) -> PreflightResults:
         "rtt": 0.002,
         "facts": FACTS,
         "engine": engine(),
-        "tried": PortResults(probes()),
+        "ports": PortResults(probes()),
         "ahead": 0.004,
     }
     return PreflightResults(**{**known, **more})
@@ -126,19 +126,19 @@ def test_another_version_and_live_restore() -> None:
 
 def test_a_port_says_which_way_it_is_shut() -> None:
     # GIVEN datagrams that do not arrive on the machine
-    found = of(looked(tried=PortResults(probes(u7946="in"))), "7946/udp")
+    found = of(looked(ports=PortResults(probes(u7946="in"))), "7946/udp")
     # THEN the arrow points there, and the filter is sought there
     assert (found.state, found.short) == (CheckState.FAIL, "→")
     assert found.message.startswith("Does not arrive there from any of 2 nodes (sent, nothing arrived).")
     assert "packet filter on that machine" in found.message
     assert "--dport 7946" in found.fix
     # GIVEN the other way THEN nothing is to be run there
-    other = of(looked(tried=PortResults(probes(t7946="out"))), "7946/tcp")
+    other = of(looked(ports=PortResults(probes(t7946="out"))), "7946/tcp")
     assert (other.short, other.fix) == ("←", "")
 
 
 def test_the_managers_port_counts_towards_a_worker_only_from_there() -> None:
-    shut = looked(tried=PortResults(probes(t2377="in")))
+    shut = looked(ports=PortResults(probes(t2377="in")))
     assert of(shut, "2377/tcp").state is CheckState.OK
     assert of(shut, "2377/tcp", role="manager").state is CheckState.FAIL
 
@@ -146,21 +146,21 @@ def test_the_managers_port_counts_towards_a_worker_only_from_there() -> None:
 def test_what_was_not_tested_is_unknown_with_its_reason() -> None:
     # GIVEN a machine without anything that could listen, and a node that is not reached
     unknown = tuple(replace(p, result=Reachability.UNKNOWN, note="no python3 there to listen with") for p in probes())
-    assert of(looked(tried=PortResults(unknown)), "4789/udp").state is CheckState.UNKNOWN
+    assert of(looked(ports=PortResults(unknown)), "4789/udp").state is CheckState.UNKNOWN
     some = tuple(
         replace(p, result=Reachability.UNKNOWN, note="its host key has changed") if p.node == "w1" else p
         for p in probes()
     )
-    found = of(looked(tried=PortResults(some)), "7946/udp")
+    found = of(looked(ports=PortResults(some)), "7946/udp")
     # THEN what was tested counts, and what was not is named
     assert found.state is CheckState.OK
     assert found.message == "Not tested with w1: its host key has changed."
     # and silence of nobody is not taken for open
-    assert of(looked(tried=PortResults(())), "7946/udp").state is CheckState.UNKNOWN
+    assert of(looked(ports=PortResults(())), "7946/udp").state is CheckState.UNKNOWN
 
 
 def test_a_port_that_something_else_has_is_in_use() -> None:
-    assert of(looked(tried=PortResults(probes(), busy=(7946,))), "7946/tcp").short == "in use"
+    assert of(looked(ports=PortResults(probes(), busy=(7946,))), "7946/tcp").short == "in use"
 
 
 def test_an_even_number_of_managers_is_said() -> None:
@@ -214,11 +214,11 @@ def test_the_port_of_the_managers_is_the_one_that_they_say() -> None:
     own = replace_struct(known.nodes[known.node_id], manager=ManagerStatus(address="10.1.0.1:2400"))
     known = replace(known, nodes={**known.nodes, own.id: own})
     tried = tuple(replace(p, port=2400) if p.port == 2377 and not p.inbound else p for p in probes())
-    found = evaluate(looked(tried=PortResults(tried)), "worker", known)
+    found = evaluate(looked(ports=PortResults(tried)), "worker", known)
     # THEN it may join, and that port is named
     assert worst(found) is CheckState.OK
     assert [check.id for check in found if check.id.endswith("/tcp")] == ["2400/tcp", "7946/tcp"]
     # AND a port in between that is shut is that one, not 2377
     shut = tuple(replace(p, result=Reachability.NO) if p.port == 2400 else p for p in tried)
-    assert of(looked(tried=PortResults(shut)), "2400/tcp", snapshot=known).state is CheckState.FAIL
+    assert of(looked(ports=PortResults(shut)), "2400/tcp", snapshot=known).state is CheckState.FAIL
     assert join_address(known) == "10.1.0.1:2400"

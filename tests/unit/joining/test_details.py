@@ -42,7 +42,7 @@ def page(*rows: JoinCandidate, cells: int = 76, **more: Any) -> str:
 
 @pytest.mark.parametrize("cells", [40, 76, 156])
 def test_nothing_is_wider_than_the_page(cells: int) -> None:
-    bad = row(looked(tried=PortResults(probes(u7946="in", t7946="out", t2377="in"))))
+    bad = row(looked(ports=PortResults(probes(u7946="in", t7946="out", t2377="in"))))
     running = row(progress=JoinProgress("worker", done=STEPS[:3], started_at=NOW, command="ssh x docker swarm join"))
     for one in (
         row(),
@@ -56,13 +56,13 @@ def test_nothing_is_wider_than_the_page(cells: int) -> None:
 
 
 def test_an_empty_page_says_what_is_asked_and_that_nothing_is_changed() -> None:
-    said = page(edit=LineEdit(), offers=("worker-6", "db"))
+    said = page(edit=LineEdit(), suggestions=("worker-6", "db"))
     assert "tab takes worker-6  db" in said
     assert "It is not changed until you join it." in " ".join(said.split())
 
 
 def test_what_is_to_be_mended_stands_with_the_line_that_mends_it() -> None:
-    bad = row(looked(tried=PortResults(probes(u7946="in"))))
+    bad = row(looked(ports=PortResults(probes(u7946="in"))))
     said = page(bad, cells=156)
     assert "1 problem" in said
     assert "1 copies  iptables -I INPUT -p udp --dport 7946 -j ACCEPT" in said

@@ -23,7 +23,13 @@ from tui.logs.feed import LogFeed
 
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     """Looks after logs more often than real nodes need."""
-    for name, seconds in {"CHECK": 0.5, "CHECK_MISSING": 0.2, "LOOK": 0.2, "ANSWER": 1.0, "GRACE": 0.2}.items():
+    for name, seconds in {
+        "CHECK": 0.5,
+        "CHECK_MISSING": 0.2,
+        "CHECK_DURATION": 0.2,
+        "CHECK_TIMEOUT": 1.0,
+        "GRACE": 0.2,
+    }.items():
         monkeypatch.setattr(feeds, name, seconds)
 
 

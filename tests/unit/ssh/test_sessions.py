@@ -132,7 +132,7 @@ async def test_an_engine_is_not_gone_where_the_ping_found_no_room(monkeypatch: p
 
     engine = Narrow(HandClock())
     engine.fails["GET /_ping"] = Unreachable("No answer.")
-    standing: Any = type("Standing", (), {"heard": lambda self: None, "last_heard": 0.0})()
+    standing: Any = type("Standing", (), {"mark_alive": lambda self: None, "last_heard": 0.0})()
     asker: Fetcher = type("Asker", (), {"waited": 0.0})()
     watched = EngineWatchdog(engine, engine.clock, standing, asker, lambda: None)
     # GIVEN a way that has no room for the question THEN that it stands is taken for an answer

@@ -442,7 +442,7 @@ async def test_a_loss_ends_what_is_relayed_and_open_brings_it_back(tmp_path: Pat
     returned: list[str] = []
     async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
-        async with transported(host.target(tmp_path), on_return=lambda: returned.append("back")) as transport:
+        async with transported(host.target(tmp_path), on_reconnect=lambda: returned.append("back")) as transport:
             path = await transport.open()
             reader, writer = await asyncio.open_unix_connection(path)
             writer.write(b"RAWx")
