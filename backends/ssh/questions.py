@@ -68,7 +68,7 @@ class Question:
 class Questions(Protocol):
     """User interface that can prompt the user."""
 
-    async def fetch(self, question: Question) -> str | None:
+    async def ask(self, question: Question) -> str | None:
         """Returns the answer, or ``None`` if the user declines.
 
         May take hours, and is cancelled when the answer is no longer needed. Must not log the answer.
@@ -145,7 +145,7 @@ class Answers:
 
     async def _ask(self, question: Question) -> str | None:
         try:
-            answer = await self._questions.fetch(question) if self._questions is not None else None
+            answer = await self._questions.ask(question) if self._questions is not None else None
             if answer is None:
                 self._declined.add(question.key)
             else:

@@ -150,7 +150,7 @@ class FakeCluster:
         self.events.kept.append(event)
         self.change(self.snapshot, Changes(events=1))
 
-    def key_came(self) -> None:
+    def on_key(self) -> None:
         pass
 
     def watch(self, interest: Interest) -> None:

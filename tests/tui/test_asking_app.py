@@ -43,7 +43,7 @@ class FakeNodes:
     def waiting(self) -> tuple[tuple[Question, int], ...]:
         return tuple((question, 1) for question in self.desk.waiting)
 
-    def ways(self) -> HostConnector:
+    def host_connector(self) -> HostConnector:
         raise Unreachable("No machine is reached from a test.")
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
@@ -72,7 +72,7 @@ def stage(view: str = "nodes", config: Path | None = None) -> tuple[DnetApp, Fak
     """The app on the swarm of ``reach_world``."""
     desk = QuestionQueue()
     store = NodeMappings(config, {}) if config is not None else None
-    app = make_app(live(world.snapshot()), view=view, desk=desk, mappings=store, clock=lambda: world.NOW)
+    app = make_app(live(world.snapshot()), view=view, question_queue=desk, mappings=store, clock=lambda: world.NOW)
     nodes = FakeNodes(desk)
     cluster_of(app).nodes = nodes
     return app, nodes
@@ -105,7 +105,7 @@ async def test_a_question_that_came_by_itself_waits_for_its_key() -> None:
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, "worker-10")
         # GIVEN a passphrase that is wanted
-        asking = asyncio.create_task(nodes.desk.fetch(world.PASSPHRASE))
+        asking = asyncio.create_task(nodes.desk.ask(world.PASSPHRASE))
         await told(pilot, app)
         # THEN row 0 says so, and the keys still go to the list
         await until(pilot, app, "1 login waits  A opens", "waits for a passphrase")
@@ -131,7 +131,7 @@ async def test_a_question_that_came_by_itself_waits_for_its_key() -> None:
 async def test_tab_goes_from_the_box_to_the_list_and_A_back() -> None:
     app, nodes = stage()
     async with app.run_test(size=(160, 48)) as pilot:
-        asking = asyncio.create_task(nodes.desk.fetch(world.PASSWORD))
+        asking = asyncio.create_task(nodes.desk.ask(world.PASSWORD))
         await told(pilot, app)
         await pilot.press("A")
         await until(pilot, app, "Password of")
@@ -159,7 +159,7 @@ async def test_what_the_user_asked_for_opens_at_once() -> None:
         # WHEN a node is tried by hand, and its key turns out to be unknown
         await pilot.press("t")
         assert nodes.tried == ["n6"]
-        asking = asyncio.create_task(nodes.desk.fetch(world.HOST_KEY))
+        asking = asyncio.create_task(nodes.desk.ask(world.HOST_KEY))
         await told(pilot, app)
         # THEN the box opens by itself, Cancel has the focus, and enter refuses
         await until(pilot, app, "Unknown host key", world.NEW)
@@ -171,7 +171,7 @@ async def test_what_the_user_asked_for_opens_at_once() -> None:
 async def test_an_unknown_key_is_trusted_only_when_confirmed() -> None:
     app, nodes = stage()
     async with app.run_test(size=(80, 24)) as pilot:
-        asking = asyncio.create_task(nodes.desk.fetch(world.HOST_KEY))
+        asking = asyncio.create_task(nodes.desk.ask(world.HOST_KEY))
         await told(pilot, app)
         await pilot.press("A")
         await until(pilot, app, "Unknown host key", world.NEW, "Trust and connect")
@@ -201,7 +201,7 @@ async def test_a_changed_key_has_no_way_past_it() -> None:
 async def test_a_question_that_nobody_wants_any_more_closes_its_box() -> None:
     app, nodes = stage()
     async with app.run_test(size=(160, 48)) as pilot:
-        asking = asyncio.create_task(nodes.desk.fetch(world.PASSPHRASE))
+        asking = asyncio.create_task(nodes.desk.ask(world.PASSPHRASE))
         await told(pilot, app)
         await pilot.press("A")
         await until(pilot, app, "Passphrase of")
@@ -297,7 +297,7 @@ async def test_a_login_that_a_shell_needs_does_not_take_what_is_typed_for_the_sh
         await pilot.pause(0.1)
         # GIVEN a shell whose node wants a password while its first line is being typed
         await pilot.press("x", *"redis")
-        asking = asyncio.create_task(nodes.desk.fetch(world.PASSWORD))
+        asking = asyncio.create_task(nodes.desk.ask(world.PASSWORD))
         await told(pilot, app)
         await until(pilot, app, "Password of")
         await pilot.press(*"-cli", "enter")

@@ -23,7 +23,7 @@ class QuestionQueue:
         """Pending questions, oldest first."""
         return tuple(self._open)
 
-    async def fetch(self, question: Question) -> str | None:
+    async def ask(self, question: Question) -> str | None:
         """Waits for an answer. Cancelling withdraws the question."""
         answer: asyncio.Future[str | None] = asyncio.get_running_loop().create_future()
         self._open[question] = answer

@@ -241,7 +241,7 @@ def test_the_source_of_a_bind_mount_is_a_path_where_the_engine_is_here(tmp_path:
     # GIVEN a folder
     (tmp_path / "data").mkdir()
     for here in (True, False):
-        form = make("service-create", paths=paths, here=here)
+        form = make("service-create", paths=paths, is_local=here)
         form.go("mount")
         # WHEN the source of a bind is typed THEN it is offered, where paths of this machine are meant
         form.paste(f"type=bind,source={tmp_path}/d")

@@ -30,7 +30,7 @@ def row(found: PreflightResults | None = None, **more: Any) -> JoinCandidate:
     found = looked() if found is None else found
     role = more.get("role", "worker")
     return JoinCandidate(
-        1, **{"text": "root@10.1.0.9", "looked": found, "checks": evaluate(found, role, world()), **more}
+        1, **{"text": "root@10.1.0.9", "preflight": found, "checks": evaluate(found, role, world()), **more}
     )
 
 
@@ -49,7 +49,7 @@ def test_nothing_is_wider_than_the_page(cells: int) -> None:
         bad,
         row(PreflightResults(problem=Unreachable("No route."))),
         running,
-        row(PreflightResults(), asking=True),
+        row(PreflightResults(), checking=True),
     ):
         page(one, cells=cells)
     page(cells=cells, edit=LineEdit.of("root@" + "x" * 300), problem="It is no machine.")

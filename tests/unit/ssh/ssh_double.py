@@ -255,7 +255,7 @@ class Person:
         if not wait:
             self.go.set()
 
-    async def fetch(self, question: Question) -> str | None:
+    async def ask(self, question: Question) -> str | None:
         """The next answer; ``None`` when there are no more."""
         self.asked.append(question)
         try:

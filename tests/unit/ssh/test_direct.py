@@ -81,7 +81,7 @@ async def test_half_an_answer_is_a_loss(pair: Pair) -> None:
 async def test_silence_counts_towards_the_limit_and_slowness_does_not(pair: Pair) -> None:
     class Slow(Counter):
         @property
-        def transfer_seconds(self) -> float:
+        def arriving(self) -> float:
             return time.monotonic() * 2
 
     async def late(exchange: Exchange) -> None:
