@@ -69,7 +69,7 @@ def test_only_what_is_on_the_screen_is_rendered() -> None:
 def test_a_narrow_list_opens_the_row_under_the_cursor() -> None:
     # GIVEN rows of which each has an error, in a list that opens one at a time
     world = World(Thing("1", "api", error="first"), Thing("2", "db", error="second"), Thing("3", "web", error="third"))
-    listing = listing_of(world, 60, 8, under=errors, opened=errors)
+    listing = listing_of(world, 60, 8, under=errors, expanded=errors)
     assert [row[:10].split() for row in text(listing)[1:5]] == [["▌", "api"], ["▌", "first"], ["db"], ["web"]]
     # WHEN the cursor goes on
     go(listing, "2")
