@@ -167,7 +167,7 @@ async def test_a_selected_network_stays_selected_when_the_nodes_answer() -> None
         # GIVEN a network selected in the list
         await s.press("down")
         # WHEN the answers of the nodes come THEN tab takes it all the same
-        await s.app.main.dialog.content._look()
+        await s.app.main.dialog.content._load_endpoints()
         await s.press("tab")
         await s.see("docker network connect myoverlaynetwork registry-cache")
 
