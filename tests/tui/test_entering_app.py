@@ -25,7 +25,7 @@ class FakeInside:
     wanting: bool = True
     looks: list[tuple[str, ...]] = field(default_factory=list)
 
-    async def look(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
+    async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
         self.looks.append(tuple(node_ids))
         lost = NodeAccess("n3", problem="the host key has changed: it is not connected")
         return (

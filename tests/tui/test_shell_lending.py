@@ -26,12 +26,12 @@ class Lender:
 
     def __init__(self) -> None:
         self.done: list[str] = []
-        self.main = SimpleNamespace(typed_ahead=self, hearing=self)
+        self.main = SimpleNamespace(typed_ahead=self, input_guard=self)
 
-    async def all(self, post: object) -> bytes:
+    async def drain(self, post: object) -> bytes:
         return b""
 
-    post_behind_keys = interrupt = None
+    enqueue_key = interrupt = None
 
     def pause(self) -> None:
         self.done.append("pause")
@@ -110,7 +110,7 @@ async def test_whoever_is_back_may_open_the_next_shell_at_once(monkeypatch: pyte
     async def start(*_: object) -> Session:
         return Session()
 
-    async def lent(*_: object, reads: bool) -> tuple[HandoverEnd, int | None]:
+    async def lent(*_: object, show_output: bool) -> tuple[HandoverEnd, int | None]:
         return HandoverEnd(detached=True), None
 
     monkeypatch.setattr(shell, "_start", start)
