@@ -4,34 +4,34 @@ VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 DEV    := $(VENV)/.installed-dev
-# An environment whose Python is gone or was replaced by another version is made anew.
+# Rebuild the virtual environment if its Python was removed or replaced by another version.
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .PHONY: run demo test newest lock check lint types bench lab dist image test-dist screenshots clean help
 
-help: ## this list
+help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
-run: $(STAMP) ## start dnet-tui (the demo cluster where no engine answers); ARGS="--view services" passes options
+run: $(STAMP) ## start dnet-tui (on the demo cluster if no engine responds); pass options with ARGS="--view services"
 	@$(BIN)/dnet-tui --demo-if-none $(ARGS)
 
 demo: $(STAMP) ## start dnet-tui on the built-in demo cluster
 	@$(BIN)/dnet-tui --demo $(ARGS)
 
-test: check ## all tests, types and contracts; DNET_LAB=require makes the real Swarm a must
-	$(BIN)/python -m pytest -n 2 tests/hygiene tests/unit tests/tui
-	$(BIN)/python -m pytest -n 2 --dist loadfile tests/lab tests/differential tests/contract tests/walk
+test: check ## run the linters, type checks and tests; DNET_LAB=require fails instead of skipping tests that need a real Swarm
+	$(BIN)/python -m pytest -n 2 --maxfail=20 tests/hygiene tests/unit tests/tui
+	$(BIN)/python -m pytest -n 2 --maxfail=20 --dist loadfile tests/lab tests/differential tests/contract tests/walk
 
-newest: ## the tests with the newest versions that pyproject.toml admits, instead of the locked ones
+newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest
 	@.venv-newest/bin/python -m pip install --quiet --upgrade 'pip>=25.1'
 	@.venv-newest/bin/python -m pip install --quiet --upgrade --upgrade-strategy eager -e . --group dev
 	.venv-newest/bin/python -m pytest $(ARGS)
 
-lock: $(STAMP) ## write requirements*.txt anew: the newest versions that pyproject.toml admits, with hashes
+lock: $(STAMP) ## regenerate requirements*.txt with the newest versions that pyproject.toml allows, with hashes
 	@sh scripts/lock.sh $(BIN)/python
 
-check: lint types
+check: lint types ## run the linters and type checks
 
 lint: $(DEV)
 	$(BIN)/python -m ruff check .
@@ -41,27 +41,29 @@ lint: $(DEV)
 types: $(DEV)
 	$(BIN)/python -m mypy
 
-bench: $(DEV) ## measure: start-up, CPU, memory, key to repaint, bytes written, requests
+bench: $(DEV) ## run the benchmarks: start-up time, CPU, memory, key latency, bytes written, requests
 	@$(BIN)/python -m compileall -q backends tui
 	$(BIN)/python -m tests.bench $(ARGS)
 
-lab: $(DEV) ## a real three-node Swarm on this machine with dnet-tui in its manager (root, Linux)
+lab: $(DEV) ## start a real three-node Swarm on this machine and run dnet-tui on its manager (needs root and Linux)
 	$(BIN)/python -m tests.lab run
 
-dist: $(DEV) ## build dist/: wheel, sdist, the self-contained tarball and the .deb (Debian or Ubuntu; root or sudo once)
+dist: $(DEV) ## build the wheel, sdist, self-contained tarball and .deb in dist/ (Debian or Ubuntu; needs root or sudo once)
 	@bash scripts/package/dist.sh $(BIN)/python
 
 image: dist ## build the container image with Docker, and save it in dist/ for `docker load`
 	docker build -t dnet-tui $(ARGS) dist
 	cd dist && file=dnet-tui-image-$$(uname -m).tar && docker save dnet-tui >$$file && gzip $$file && sha256sum $$file.gz >>SHA256SUMS
 
-test-dist: dist ## try tarball, .deb and image on bare Debian roots and in the lab (root)
+test-dist: dist ## test the tarball, .deb and image on minimal Debian root filesystems and in the lab (needs root)
 	DNET_LAB=require $(BIN)/python -m pytest tests/package $(ARGS)
 
-screenshots: $(DEV) ## make screenshots/ anew from the real app on the demo cluster
+screenshots: $(DEV) ## regenerate screenshots/ by running dnet-tui on the demo cluster, and in the lab (needs root) for the tutorial
 	$(BIN)/python -m screenshots.make
+	$(BIN)/python -m screenshots.record
+	DNET_SCREENSHOTS=1 $(BIN)/python -m pytest tests/walk/test_tutorial_walk.py
 
-clean: ## remove the environment and caches
+clean: ## remove dist/, the virtual environments and caches
 	rm -rf dist $(VENV) .venv-newest .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 
 $(STAMP): requirements.txt scripts/venv.sh

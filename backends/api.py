@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, BinaryIO, Protocol, TypeVar
 import msgspec
 from msgspec import Struct
 
-from backends.model import Changes, EngineInfo, Event, Key, Kind, Snapshot, Swarm, Trouble, Value
+from backends.model import Changes, EngineInfo, Event, Key, Kind, NetworkCheckFault, Snapshot, Swarm, Value
 
 if TYPE_CHECKING:
     from backends.inside.probes import NodeProbePool
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from backends.model.load import Load
     from backends.routes import RouteSource
     from backends.ssh.questions import Question
-    from backends.ssh.report import Reach
+    from backends.ssh.report import NodeAccessStatus
     from backends.ssh.target import NodeMapping
     from backends.traffic.connections import ConnectionTable
     from backends.transport.pipe import TcpPipe
@@ -36,22 +36,26 @@ class SharedConnection(Protocol):
 
     @property
     def saturation_reason(self) -> str:
-        """Why no more streams can be opened although the connection is up (a sentence fragment); empty if they can."""
+        """The reason why the open connection cannot carry more streams, as a sentence fragment; empty if it can."""
 
     @property
     def received(self) -> int:
         """Bytes received, including partial responses; 0 if unknown."""
 
     def starved(self, since: float) -> bool:
-        """Returns whether a request was denied capacity on the open connection after ``since`` (monotonic seconds)."""
+        """Returns whether a request has been held up since ``since`` (monotonic seconds) because the open connection
+        was at capacity.
+        """
 
 
 class Transport(Protocol):
-    """Relays an endpoint to a private unix socket, so that streams, exec and cancellation share one code path."""
+    """Relays an engine endpoint to a private unix socket, so that all endpoint types use the same client code for
+    streams, exec and cancellation.
+    """
 
     @property
     def endpoint(self) -> str:
-        """Address as users write it: ``unix:///…``, ``tcp://host:2376``, ``ssh://user@host``."""
+        """The endpoint URL: ``unix:///…``, ``tcp://host:2376`` or ``ssh://user@host``."""
 
     @property
     def shared(self) -> SharedConnection | None:
@@ -69,7 +73,7 @@ class Transport(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class LogOptions:
-    """Part of a log to read. ``since`` and ``until`` are seconds since the epoch."""
+    """Selects the log lines to fetch. ``since`` and ``until`` are seconds since the epoch."""
 
     follow: bool = True
     tail: int | None = 1000
@@ -88,16 +92,16 @@ class LogLine:
 
     time: float | None
     stream: str
-    """``stdout``, ``stderr``, or ``ENGINE``."""
+    """``stdout``, ``stderr``, or ``engine`` for a message that explains a gap in the log or why it ends."""
     text: str
     source: str = ""
     node_id: str = ""
     nanos: int = field(default=0, compare=False)
-    """Nanosecond part of ``time``; orders lines that a float cannot distinguish."""
+    """Nanosecond part of ``time``. Used to sort lines whose float timestamps are equal."""
 
 
 class LogBatch(Struct, frozen=True):
-    """Lines that arrived together; ``skipped`` counts those dropped before them because the reader lagged."""
+    """Log lines that arrived together. ``skipped`` counts earlier lines dropped because the consumer fell behind."""
 
     lines: tuple[LogLine, ...]
     skipped: int = 0
@@ -105,7 +109,7 @@ class LogBatch(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class ExecRequest:
-    """Command to run in a container. An empty ``command`` starts a shell: bash, ash, then sh."""
+    """Command to run in a container. An empty ``command`` starts the first available shell: bash, ash or sh."""
 
     command: tuple[str, ...] = ()
     tty: bool = True
@@ -115,11 +119,12 @@ class ExecRequest:
     env: tuple[str, ...] = ()
     privileged: bool = False
     size: tuple[int, int] = (80, 24)
-    """Initial (columns, rows)."""
+    """Initial terminal size as (columns, rows)."""
     tools: str | None = None
-    """Image that supplies the tools, run in the container's network namespace only.
+    """Where to get a program that the container lacks, to run it in the container's network namespace.
 
-    Empty uses the node's tools; ``None`` runs the command in the container itself.
+    An image name runs the command in a helper container; an empty string uses the program installed on the node. With
+    ``None``, the command runs in the container itself.
     """
 
 
@@ -131,10 +136,10 @@ class ExecSession(Protocol):
         """The command that was started, or the shell that was detected."""
 
     async def read(self) -> bytes:
-        """Returns the next bytes of its output (stdout and stderr); ``b""`` at the end."""
+        """Returns the next chunk of output (stdout and stderr), or ``b""`` at EOF."""
 
     async def write(self, data: bytes) -> None:
-        """Sends input; waits while the other side is not reading."""
+        """Writes to stdin; waits while the command is not reading."""
 
     async def write_eof(self) -> None:
         """Closes stdin only."""
@@ -143,21 +148,21 @@ class ExecSession(Protocol):
         """Sets the window size; ignores errors, since the command may just have ended."""
 
     async def wait(self) -> int:
-        """Waits for its exit code."""
+        """Waits for the command to exit and returns its exit code."""
 
     async def close(self) -> None:
         """Closes the connection. A command with a terminal receives SIGHUP."""
 
 
 class EngineSession(ExecSession, Protocol):
-    """Command that an engine runs."""
+    """An exec session that runs through the Docker Engine API."""
 
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
-        """Calls ``listener`` once, when the session is closed, and waits for it."""
+        """Registers ``listener`` to be called once, and awaited, when the session closes."""
 
 
 class Completed(Struct, frozen=True):
-    """Result of a command. ``status`` is -1 if a signal ended it; ``skipped`` counts bytes beyond the limit."""
+    """Result of a command. ``status`` is -1 if a signal killed it; ``skipped`` counts bytes over the output limit."""
 
     status: int
     stdout: bytes
@@ -173,7 +178,7 @@ class PathStat(Struct, frozen=True):
     target: str = ""
     """Target of a symbolic link; otherwise empty."""
     changed: str = ""
-    """Modification time in the engine's format; used to detect changes by others."""
+    """Modification time in the engine's format; used to detect concurrent modifications."""
     is_special: bool = False
     """True for a device, pipe or socket."""
     mode: int = 0
@@ -181,11 +186,11 @@ class PathStat(Struct, frozen=True):
 
 
 class Engine(Protocol):
-    """Docker engine. Every call has a timeout and raises only ``backends.errors``."""
+    """Docker Engine API client. Every call has a timeout and raises only exceptions from ``backends.errors``."""
 
     @property
     def endpoint(self) -> str:
-        """Address as users write it."""
+        """The engine's address in user-facing notation, such as ``ssh://user@host``."""
 
     @property
     def api_version(self) -> str:
@@ -197,12 +202,11 @@ class Engine(Protocol):
 
     @property
     def budget(self) -> Budget:
-        """Requests and bytes so far."""
+        """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
-        """Reports that the connection has been slow from ``since`` (monotonic seconds).
-
-        Timeouts exclude that period.
+        """Reports that the connection has been slow since ``since`` (monotonic seconds). That period does not count
+        towards timeouts.
         """
 
     async def accepts_connections(self) -> bool:
@@ -212,19 +216,19 @@ class Engine(Protocol):
         """Opens the transport and negotiates the API version. Call it again after a disconnect."""
 
     async def info(self) -> EngineInfo:
-        """Fetches ``GET /info`` and ``GET /version`` as one value."""
+        """Fetches ``GET /info`` and ``GET /version`` and combines the results."""
 
     async def swarm(self) -> Swarm:
         """Fetches ``GET /swarm``; raises ``NotManager`` or ``NoQuorum``."""
 
     async def list(self, kind: Kind, filters: Filters | None = None) -> Sequence[Value]:
-        """Lists all objects of a kind; services with their counts, containers including stopped ones."""
+        """Lists all objects of a kind. Services include their task counts, and stopped containers are included."""
 
     async def inspect(self, key: Key) -> Json:
         """Fetches the full JSON of an object (networks verbose, services without inserted defaults)."""
 
     async def network(self, network_id: str) -> Value:
-        """Fetches one ``Network`` with its endpoints and peers, as far as this engine knows them."""
+        """Fetches one ``Network`` with the endpoints and peers known to this engine."""
 
     async def call(
         self,
@@ -236,7 +240,9 @@ class Engine(Protocol):
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Sends a raw request under the API version prefix; all changes use this. A bytes body is sent unmodified."""
+        """Sends an API request, adding the version prefix to ``path``, and returns the decoded response. Used for all
+        requests that change something. A ``bytes`` body is sent unmodified.
+        """
 
     def events(self, since: float | None = None) -> AbstractAsyncContextManager[AsyncIterator[Sequence[Event]]]:
         """Streams events in batches, replaying those after ``since`` first.
@@ -245,7 +251,7 @@ class Engine(Protocol):
         """
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
-        """Streams log lines of a container, task or service. Ends normally when the log does."""
+        """Streams the log lines of a container, task or service. The iterator stops at the end of the log."""
 
     def stats(self, container_id: str) -> AbstractAsyncContextManager[AsyncIterator[Json]]:
         """Streams raw stats samples, about one a second."""
@@ -253,9 +259,8 @@ class Engine(Protocol):
     def progress(
         self, path: str, headers: Mapping[str, str] | None = None
     ) -> AbstractAsyncContextManager[AsyncIterator[Sequence[Json]]]:
-        """Sends a ``POST`` with a streamed response, such as a pull.
-
-        The request ends with the context. An error reported in the stream is raised.
+        """Sends a ``POST`` and streams its response, such as the progress of a pull. Exiting the context cancels the
+        request. An error reported in the stream is raised.
         """
 
     async def exec(self, container_id: str, request: ExecRequest) -> EngineSession:
@@ -273,9 +278,8 @@ class Engine(Protocol):
     async def write_files(
         self, container_id: str, folder: str, give: Callable[[BinaryIO], None], *, over_folders: bool = False
     ) -> None:
-        """Extracts the tar stream that ``give`` writes, in a thread, into a container directory.
-
-        A file may replace a directory only with ``over_folders``.
+        """Calls ``give`` in a thread to write a tar stream, and extracts that stream into a container directory. A file
+        may replace a directory only if ``over_folders`` is set.
         """
 
     async def aclose(self) -> None:
@@ -284,26 +288,25 @@ class Engine(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Interest:
-    """Data that the screen currently needs; the feeds spend their request budget on it.
+    """The data that the current screen needs, which determines what is fetched in the background.
 
-    ``kinds`` must be complete and up to date. ``services`` and ``networks`` are the IDs whose tasks and endpoints are
-    on screen.
+    The listings of ``kinds`` must be complete and up to date. ``services`` and ``networks`` are the IDs of the objects
+    whose tasks and endpoints are on screen.
     """
 
     kinds: frozenset[Kind] = frozenset()
     services: frozenset[str] = frozenset()
     networks: frozenset[str] = frozenset()
     load: bool = False
-    """Whether CPU, memory, network and disk are on screen."""
+    """Whether CPU, memory, network and disk usage are on screen."""
     visible: frozenset[str] = frozenset()
-    """Containers and nodes on screen, by their names in ``NodeLoad``.
-
-    Their load history is kept longer, and they have priority when not all can be sampled.
+    """The 12-digit IDs of the containers on screen, and the IDs of the nodes on screen. Their resource usage history is
+    kept longer, and they take priority when there are too many containers to sample them all.
     """
     all_load: bool = False
-    """Whether a script needs the load of every container, whatever the cost."""
+    """Whether to sample the resource usage of every container regardless of cost; used by scripts."""
     traffic: bool = False
-    """Whether connections are on screen."""
+    """Whether the containers' network connections are on screen."""
     processes: str = ""
     """ID of the container whose processes are on screen."""
 
@@ -319,7 +322,7 @@ class EventLog(Protocol):
         """Returns the newest ``count`` events, oldest first."""
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns the events added since ``total`` was read, if they are still in the buffer."""
+        """Returns the buffered events that were added after the event count reached ``total``."""
 
 
 class Budget(Struct, frozen=True):
@@ -335,11 +338,11 @@ class Budget(Struct, frozen=True):
 
 
 class Nodes(Protocol):
-    """Access to the swarm's hosts: how each is reached, and running commands on it."""
+    """Access to the swarm's hosts: connection status, shells, commands and TCP connections."""
 
     @property
     def over_ssh(self) -> bool:
-        """True if the primary engine is itself reached over SSH, which makes its host remote too."""
+        """True if the engine that the application was pointed at is reached over SSH, so its host is remote."""
 
     @property
     def local(self) -> bool:
@@ -347,22 +350,30 @@ class Nodes(Protocol):
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """Pending prompts, each with the number of logins waiting for it."""
+        """Pending login prompts, each with the number of logins waiting for the answer."""
 
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
-        """Replaces the user's node mappings, effective from the next connection attempt."""
+        """Replaces the user's per-node SSH settings, effective from the next connection attempt."""
 
-    async def test(self, node_id: str, mapping: NodeMapping) -> Reach:
-        """Tests a mapping for a node without affecting open connections. Raises ``BackendError``."""
+    async def test(self, node_id: str, mapping: NodeMapping) -> NodeAccessStatus:
+        """Tries to connect to a node with the SSH settings in ``mapping``, without affecting open connections.
 
-    def reach(self, node_id: str) -> Reach | None:
-        """Returns how a node is reached or why not; ``None`` for this node and unused ones."""
+        Raises ``BackendError``.
+        """
+
+    def reach(self, node_id: str) -> NodeAccessStatus | None:
+        """Returns how a node is reached, or why it is unreachable.
+
+        Returns ``None`` for the primary engine's node and for nodes that have not been contacted yet.
+        """
 
     async def try_again(self, node_id: str) -> None:
         """Allows new connection attempts to a node at the user's request, even after a refused login."""
 
     def host_connector(self) -> HostConnector:
-        """Returns the connector for swarm hosts and for hosts that may join. Raises ``Unreachable``."""
+        """Returns the connector that logs in to hosts, whether or not they have joined the swarm. Raises
+        ``Unreachable``.
+        """
 
     async def shell(self, node_id: str, request: ExecRequest) -> ExecSession:
         """Opens a login shell on the machine, or runs ``request.command`` there. Raises ``BackendError``."""
@@ -375,27 +386,27 @@ class Nodes(Protocol):
 
 
 class Cluster(Protocol):
-    """The swarm as the user interface sees it."""
+    """The swarm's state and operations, as exposed to the user interface."""
 
     @property
     def nodes(self) -> Nodes | None:
-        """The swarm's hosts, or ``None`` if only this engine is reachable."""
+        """Access to the swarm's hosts, or ``None`` if only the engine in ``engine`` is reachable."""
 
     @property
     def engine(self) -> Engine:
-        """The primary engine, which receives all changes."""
+        """The primary engine, to which changes are sent."""
 
     @property
     def snapshot(self) -> Snapshot:
-        """Latest state."""
+        """The latest cluster state."""
 
     @property
     def routes(self) -> RouteSource:
-        """Routes and interfaces of the nodes, read when a form needs them."""
+        """Routes and interfaces of the nodes, fetched on demand for forms."""
 
     @property
     def events(self) -> EventLog:
-        """History of events."""
+        """The history of Docker events."""
 
     @property
     def traffic(self) -> ConnectionTable:
@@ -405,8 +416,8 @@ class Cluster(Protocol):
     def inside(self) -> NodeProbePool:
         """Access to the network namespaces of nodes and containers."""
 
-    def set_findings(self, findings: tuple[Trouble, ...]) -> None:
-        """Stores the findings of a check of all networks in the snapshot, replacing the previous ones."""
+    def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
+        """Replaces the network problems stored in the snapshot with the findings of a new check of all networks."""
 
     def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns a container's processes, busiest first, each with its CPU usage in percent of one core.
@@ -415,29 +426,31 @@ class Cluster(Protocol):
         """
 
     def history(self, name: str) -> Sequence[Load]:
-        """Returns the last minutes of load, oldest first, for a container (by ``NodeLoad`` name) or a node (by ID)."""
+        """Returns the recent resource usage of a container or node, oldest first. ``name`` is a 12-digit container ID
+        or a node ID.
+        """
 
     @property
     def budget(self) -> Budget:
-        """Requests to all engines."""
+        """Request statistics, summed over all engines."""
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
         """Calls ``listener`` in the event loop's thread after each change. Returns a function that unsubscribes."""
 
     def watch(self, interest: Interest) -> None:
-        """Sets the data that the screen needs."""
+        """Declares which data the current screen needs, so that it is fetched and kept up to date."""
 
     def on_key(self) -> None:
         """Briefly defers background work so that the redraw after a key press gets the CPU."""
 
     async def start(self) -> None:
-        """Starts connecting, listing and listening in the background; returns at once."""
+        """Starts the background tasks that connect, list objects and listen for events. Returns immediately."""
 
     def retry(self) -> None:
         """Retries a lost connection immediately."""
 
     def refresh(self) -> None:
-        """Reloads everything on screen."""
+        """Reloads all data that is on screen."""
 
     async def inspect(self, key: Key) -> Json:
         """Fetches the full JSON of an object from its node."""
@@ -458,4 +471,4 @@ class Cluster(Protocol):
         """
 
     async def aclose(self) -> None:
-        """Closes everything. Never hangs."""
+        """Closes all connections. Never hangs."""

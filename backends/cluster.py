@@ -1,9 +1,12 @@
-"""The swarm as one object: the primary engine, the engines of other nodes and a shared store."""
+"""Implements ``Cluster`` by collecting the state of the engine that the user connected to, and of other nodes' engines,
+in one store.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import random
+import re
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
@@ -23,8 +26,8 @@ from backends.api import (
     LogOptions,
     Nodes,
 )
-from backends.errors import NotFound, Unreachable
-from backends.model import Changes, Key, Kind, LinkState, Snapshot, Trouble
+from backends.errors import Disconnected, NotFound, TimedOut, Unreachable
+from backends.model import Changes, Key, Kind, LinkState, NetworkCheckFault, Snapshot
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.feed.feed import Feed
 from backends.state.fold.inputs import NodeLeft
@@ -39,7 +42,7 @@ if TYPE_CHECKING:
     from backends.watcher.reports import ProcessInfo
     from backends.watcher.watchers import Watchers
 
-#: Interest until the screen sets its own.
+#: The object kinds to load until the screen asks for others.
 FIRST_INTEREST = Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}))
 _PER_NODE = frozenset({Kind.VOLUME, Kind.IMAGE})
 
@@ -61,8 +64,8 @@ class EngineCluster:
         chance: Callable[[], float] = random.random,
         routes: Callable[[Cluster], RouteSource] | None = None,
     ) -> None:
-        """``capacity`` is the number of events kept, ``chance`` returns retry jitter in [0, 1), and ``routes``
-        overrides the routes read from the hosts.
+        """``capacity`` is the number of Docker events to keep. ``chance`` returns the retry jitter in [0, 1).
+        ``routes`` is a factory for the object that fetches the nodes' IP routing tables; the default is ``RouteCache``.
         """
         self._clock = clock or SystemClock()
         self._chance = chance
@@ -102,8 +105,8 @@ class EngineCluster:
     def traffic(self) -> ConnectionTable:
         return self._get_watchers().traffic
 
-    def set_findings(self, findings: tuple[Trouble, ...]) -> None:
-        self._store.snapshot = replace(self._store.snapshot, examined=findings)
+    def set_findings(self, findings: tuple[NetworkCheckFault, ...]) -> None:
+        self._store.snapshot = replace(self._store.snapshot, network_faults=findings)
         self._store.notify(Changes(links=True))
 
     def processes(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
@@ -121,7 +124,9 @@ class EngineCluster:
         return self._inside
 
     def _get_watchers(self) -> Watchers:
-        """Returns the node watchers, creating them on first use."""
+        """Returns the ``Watchers`` object, creating it on first use. It runs the helper programs that measure load and
+        traffic on the nodes.
+        """
         if self._watchers is None:
             from backends.watcher.program import command
             from backends.watcher.watchers import Watchers
@@ -131,20 +136,24 @@ class EngineCluster:
         return self._watchers
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
-        """Hook: starts one of our helper programs on a node. Raises ``Unreachable`` if that is not possible."""
-        raise Unreachable("Only its engine is reached.")
+        """Starts a dnet-tui helper program on a node. Subclasses with shell access override this; the default raises
+        ``Unreachable``.
+        """
+        raise Unreachable("Only its Docker engine is reachable.")
 
     def _may_use_sudo(self, node_id: str) -> bool:
-        """Hook: returns whether the user has allowed ``sudo -n`` on a node."""
+        """Whether the user has allowed ``sudo -n`` on a node. Always false unless overridden."""
         return False
 
     def _name_of(self, address: str) -> str:
-        """Hook: resolves an address outside the swarm to a name, or returns it unchanged. May take seconds."""
+        """Returns the host name of an IP address outside the swarm, or the address itself. Overrides may block for
+        seconds.
+        """
         return address
 
     @property
     def budget(self) -> Budget:
-        """Sum over all engines."""
+        """Request statistics, summed over all engines."""
         parts = [feed.budget for feed in self._feeds()]
         by_path: dict[str, int] = {}
         for part in parts:
@@ -173,7 +182,7 @@ class EngineCluster:
         self._primary.start()
 
     def add(self, node_id: str, engine: Engine) -> None:
-        """Starts following another node's engine, unless it is already followed."""
+        """Starts monitoring another node's engine, unless it is already monitored."""
         if self._closed or node_id in self._others or node_id == self.snapshot.node_id:
             return
         feed = Feed(
@@ -190,7 +199,7 @@ class EngineCluster:
         feed.start()
 
     async def remove(self, node_id: str) -> None:
-        """Stops following a node that has left the swarm, and drops its local objects."""
+        """Stops monitoring a node that has left the swarm, and drops its local objects."""
         feed = self._others.pop(node_id, None)
         if feed is not None:
             await feed.aclose()
@@ -207,8 +216,8 @@ class EngineCluster:
         if feed is not None:
             feed.retry()
 
-    def confirm(self, node_id: str) -> None:
-        """Raises ``WrongEngine`` if a different engine is known to respond at the node's address."""
+    def raise_if_wrong_engine(self, node_id: str) -> None:
+        """Raises ``WrongEngine`` if the engine at a node's address was found to belong to a different node."""
         feed = self._others.get(node_id)
         if feed is not None and feed.wrong_engine is not None:
             raise feed.wrong_engine.with_traceback(None)
@@ -224,8 +233,8 @@ class EngineCluster:
     async def inspect(self, key: Key) -> Json:
         """Fetches the full JSON of an object from its node.
 
-        Engines have no stack objects, so a stack is assembled from its parts. The swarm's join tokens are omitted
-        because they let anyone join.
+        Engines have no stack objects, so a stack's JSON is assembled from the objects in the stack. The swarm's join
+        tokens are omitted because they let anyone join.
         """
         if key.kind is Kind.STACK:
             return self._stack(key)
@@ -249,7 +258,21 @@ class EngineCluster:
 
             return await tools.start(self, key, request)
         engine, id = self._container(key)
-        return await engine.exec(id, request)
+        try:
+            return await engine.exec(id, request)
+        except (TimedOut, Disconnected) as error:
+            # The engine client knows only the path of its request.
+            message = re.sub(r"(GET|POST) /\S*[^\s.]", lambda _: f"the exec in {self._describe(key)}", str(error))
+            raise type(error)(message, hint=error.hint, original=error.original) from error
+
+    def _describe(self, key: Key) -> str:
+        """Returns a label such as ``web.1 on worker-1`` for a container or task."""
+        snapshot, related = self.snapshot, relations(self.snapshot)
+        if (task := snapshot.tasks.get(key.id)) is not None:
+            return f"{related.task_name(task)} on {snapshot.node_name(task.node_id)}"
+        if (container := snapshot.containers.get(key.id)) is not None:
+            return f"{related.short_name(container.name, container.task_id)} on {snapshot.node_name(container.node_id)}"
+        return key.id[:12]
 
     async def engine_at(self, node_id: str) -> Engine:
         """Returns a node's engine, connecting if necessary. An empty ID is the primary engine.
@@ -260,7 +283,7 @@ class EngineCluster:
         return self._engine_on(node_id)
 
     async def _ensure_connected(self, node_id: str) -> None:
-        """Hook: ``SwarmCluster`` connects the node here."""
+        """Connects to a node's engine. Does nothing here; ``SwarmCluster`` overrides it."""
 
     async def _wait_for_link(self, node_id: str) -> None:
         """Waits until a node's engine has responded or turned out to be unreachable."""
@@ -288,7 +311,9 @@ class EngineCluster:
         return (self._primary, *self._others.values())
 
     def _engine_of(self, key: Key) -> Engine:
-        """Returns the engine that owns ``key``. Raises ``Unreachable`` if its node is not connected."""
+        """Returns the engine to ask about the object ``key``. Raises ``Unreachable`` if the object's node is not
+        connected.
+        """
         s = self.snapshot
         node_id = ""
         if key.kind is Kind.CONTAINER and key.id in s.containers:
@@ -312,7 +337,7 @@ class EngineCluster:
                 f"It is on {name}, whose engine is not connected.",
                 hint=f"Run dnet-tui on {name}, or connect to its engine.",
             )
-        self.confirm(node_id)
+        self.raise_if_wrong_engine(node_id)
         return feed.engine
 
     def _container(self, key: Key) -> tuple[Engine, str]:
@@ -321,7 +346,7 @@ class EngineCluster:
             return self._engine_of(key), key.id
         task = self.snapshot.tasks.get(key.id)
         if task is None:
-            raise NotFound("This task is gone.", status=404)
+            raise NotFound("This task no longer exists.", status=404)
         container = relations(self.snapshot).container_of(task)
         if container is not None:
             return self._engine_of(container.key), container.id
@@ -332,7 +357,7 @@ class EngineCluster:
     def _stack(self, key: Key) -> Json:
         stack = self.snapshot.stacks.get(key.id)
         if stack is None:
-            raise NotFound("This stack is gone.", status=404)
+            raise NotFound("This stack no longer exists.", status=404)
         s = self.snapshot
         return {
             "Name": stack.name,

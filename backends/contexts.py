@@ -37,9 +37,9 @@ class TlsMaterial(NamedTuple):
 
 
 def engine_label(context: str, url: str) -> str:
-    """Returns the name under which an engine is recorded.
+    """Returns the name that identifies an engine in saved files such as the journal.
 
-    That is its docker context, or its address if a non-default one came from ``--host`` or ``DOCKER_HOST``.
+    This is the docker context, or the engine's address if ``--host`` or ``DOCKER_HOST`` specified a non-default one.
     """
     usual = context != DEFAULT_CONTEXT or url in ("", f"unix://{DEFAULT_SOCKET}")
     return context if usual else url
@@ -62,7 +62,7 @@ class EndpointSpec(NamedTuple):
 
     @property
     def scheme(self) -> str:
-        """``unix``, ``tcp`` or ``ssh``."""
+        """The URL's scheme: ``unix``, ``tcp`` or ``ssh``."""
         return self.url.partition("://")[0]
 
     @property
@@ -81,7 +81,9 @@ class EndpointSpec(NamedTuple):
         return urlsplit(self.url).port
 
     def is_at(self, address: str) -> bool:
-        """Returns whether ``address`` is this endpoint, ignoring notation and user. Raises ``BadAddress``."""
+        """Whether ``address`` refers to this endpoint, ignoring differences in notation and the SSH user. Raises
+        ``BadAddress``.
+        """
         own_port = self.port if self.scheme == "tcp" else None
         other = parse_host(address, "the address", port=own_port if own_port in _DEFAULT_PORTS else 2375)
         return _normalize(other) == _normalize(self.url)
@@ -97,7 +99,7 @@ def _normalize(url: str) -> tuple[str, str, int, str]:
 
 
 class ContextEntry(NamedTuple):
-    """Entry in the list of contexts. ``problem`` says why it cannot be used, or is empty."""
+    """A docker context, as listed by ``docker context ls``. ``problem`` says why it is unusable, or is empty."""
 
     name: str
     url: str = ""
@@ -120,18 +122,18 @@ def resolve(host: str | None, context: str | None, env: Mapping[str, str], home:
         return _from_host(env["DOCKER_HOST"], "DOCKER_HOST", env, home)
     if env.get("DOCKER_CONTEXT"):
         name = env["DOCKER_CONTEXT"]
-        return _from_name(name, f"context {name} of DOCKER_CONTEXT", env, home)
+        return _from_name(name, f"context {name} from DOCKER_CONTEXT", env, home)
     current = docker_config.load(env, home).context or DEFAULT_CONTEXT
     return _from_name(current, f"context {current}", env, home)
 
 
 def list_contexts(env: Mapping[str, str], home: Path) -> tuple[ContextEntry, ...]:
-    """Lists all docker contexts, ``default`` first and the rest by name; broken ones carry their ``problem``."""
+    """Lists all docker contexts, ``default`` first and the rest by name. Unusable contexts have ``problem`` set."""
     named = env.get("DOCKER_CONTEXT") or docker_config.load(env, home).context
     chosen = DEFAULT_CONTEXT if env.get("DOCKER_HOST") or not named else named
     try:
         default = ContextEntry(
-            DEFAULT_CONTEXT, _default(env, home).url, "The environment's engine", chosen == DEFAULT_CONTEXT
+            DEFAULT_CONTEXT, _default(env, home).url, "Engine from the environment", chosen == DEFAULT_CONTEXT
         )
     except BadAddress as error:
         default = ContextEntry(DEFAULT_CONTEXT, problem=str(error), current=chosen == DEFAULT_CONTEXT)
@@ -162,7 +164,7 @@ def _folders(meta: Path) -> Sequence[Path]:
 
 
 def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
-    """Normalises a host like ``ParseHost`` in docker/cli ``opts/hosts.go``.
+    """Converts a ``--host`` value to a full URL, like ``ParseHost`` in docker/cli ``opts/hosts.go``.
 
     The defaults are ``tcp``, ``localhost`` and ``port``. Unlike Docker, it also accepts ``http``, ``https`` and a plain
     path. Raises ``BadAddress`` with a message that names ``origin``.
@@ -176,8 +178,8 @@ def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
     scheme = {"http": "tcp", "https": "tcp"}.get(scheme.lower(), scheme.lower())
     if scheme not in _SCHEMES:
         raise BadAddress(
-            f"{_capitalize_origin(origin)} names {text}, and dnet-tui speaks only unix, tcp and ssh.",
-            hint="Write unix:///path, tcp://host:port or ssh://user@host.",
+            f"{_capitalize_origin(origin)} specifies {text}, but dnet-tui supports only unix, tcp and ssh.",
+            hint="Use unix:///path, tcp://host:port or ssh://user@host.",
         )
     if scheme == "unix":
         return f"unix://{rest or DEFAULT_SOCKET}"
@@ -188,9 +190,11 @@ def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
         parts = urlsplit(f"{scheme}://{authority}")
         name, explicit_port = parts.hostname or "", parts.port
     except ValueError as error:
-        raise BadAddress(f"{_capitalize_origin(origin)} names {text}, which is no address: {error}.") from error
+        raise BadAddress(
+            f"{_capitalize_origin(origin)} specifies {text}, which is not a valid address: {error}."
+        ) from error
     if not rest.isprintable() or any(character.isspace() for character in authority) or (scheme == "ssh" and not name):
-        raise BadAddress(f"{_capitalize_origin(origin)} names {text!r}, which has no host in it.")
+        raise BadAddress(f"{_capitalize_origin(origin)} specifies {text!r}, which has no valid host.")
     if scheme == "ssh":
         return f"ssh://{rest}"
     bracketed = f"[{name}]" if ":" in name else name or "localhost"
@@ -209,8 +213,8 @@ def _from_host(text: str, origin: str, env: Mapping[str, str], home: Path) -> En
 
 
 def _tls_of_environment(text: str, env: Mapping[str, str], home: Path) -> TlsMaterial | None:
-    """Reads TLS settings like the docker CLI: any ``DOCKER_TLS_VERIFY`` value verifies, ``DOCKER_TLS`` only
-    encrypts.
+    """Reads TLS settings like the docker CLI: any ``DOCKER_TLS_VERIFY`` value enables verification, whereas
+    ``DOCKER_TLS`` only enables encryption.
     """
     verify, encrypt = bool(env.get("DOCKER_TLS_VERIFY")), bool(env.get("DOCKER_TLS"))
     if not verify and not encrypt and not text.startswith("https://"):
@@ -226,7 +230,9 @@ def _material(folder: Path, *, skip_verify: bool) -> TlsMaterial:
 
 
 def _may_exist(path: Path) -> bool:
-    """Returns whether a file exists or is inaccessible; in that case the error is reported when it is read."""
+    """Returns false only if the file certainly does not exist. A permission error is reported later, when the file is
+    read.
+    """
     try:
         path.stat()
     except (FileNotFoundError, NotADirectoryError):
@@ -268,7 +274,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     try:
         data = _read_meta(store / "meta" / digest / "meta.json")
     except FileNotFoundError as error:
-        known = ", ".join(_names(store)) or "none but default"
+        known = ", ".join(_names(store)) or "only default"
         raise BadAddress(
             f"There is no docker context {name!r}.", hint=f"Known contexts: {known}.", original=str(error)
         ) from error
@@ -278,7 +284,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     endpoint = endpoints.get("docker") if isinstance(endpoints, dict) else None
     address = docker_config.fields(endpoint).get("host") if isinstance(endpoint, dict) else None
     if not isinstance(endpoint, dict) or not isinstance(address, str) or not address:
-        raise BadAddress(f"The docker context {name!r} names no Docker engine.")
+        raise BadAddress(f"The docker context {name!r} has no Docker endpoint.")
     skip = docker_config.fields(endpoint).get("skiptlsverify") is True
     folder = store / "tls" / digest / "docker"
     tls = _material(folder, skip_verify=skip) if skip or _may_exist(folder) else None
@@ -289,7 +295,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
 
 
 def _read_meta(path: Path) -> dict[str, object]:
-    return docker_config.fields(docker_config.value(path.read_bytes()))
+    return docker_config.fields(docker_config.parse_first_json(path.read_bytes()))
 
 
 def _names(store: Path) -> list[str]:

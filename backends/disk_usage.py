@@ -32,16 +32,16 @@ _LARGEST = 40
 
 @dataclass(frozen=True, slots=True)
 class DiskItem:
-    """An object that uses disk space."""
+    """An image, container, volume or build cache, with the disk space that it uses."""
 
     what: str
-    """``volume mysql-data``."""
+    """A label such as ``volume mysql-data``."""
     size: int
     used_by: str = ""
     frees: int | None = None
-    """Bytes reclaimed by removing it; ``None`` if it is needed."""
+    """Bytes reclaimed by removing the object; ``None`` if it is still needed."""
     keep_reason: str = ""
-    """Why a clean-up keeps it although no container uses it."""
+    """The reason why a clean-up keeps the object although no container uses it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,13 +58,12 @@ class DiskUse:
     volumes: int = 0
     cache: int = 0
     freed: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    """(count, bytes) that a clean-up removes for ``image``, ``container`` and ``cache``.
-
-    ``volume`` counts unused volumes, which it keeps.
+    """(count, bytes) that a clean-up removes, keyed by ``image``, ``container`` and ``cache``. The ``volume`` entry
+    counts unused volumes, which are never removed.
     """
     largest: tuple[DiskItem, ...] = ()
     disk: tuple[int, int] | None = None
-    """(used, size) of the file system; ``None`` if unknown."""
+    """(used, total) bytes of the file system that holds Docker's data; ``None`` if unknown."""
     clean_up: CleanUp = field(default_factory=CleanUp)
 
     @property
@@ -73,17 +72,17 @@ class DiskUse:
 
     @property
     def total(self) -> int:
-        """Total space used by Docker."""
+        """Total bytes used by images, containers, volumes and the build cache."""
         return self.images + self.containers + self.volumes + self.cache
 
     @property
     def frees(self) -> int:
-        """Total space that a clean-up reclaims. It never removes volumes."""
+        """Total space that a clean-up reclaims, excluding volumes, which are never removed."""
         return sum(size for what, (_, size) in self.freed.items() if what != "volume")
 
 
 def disk_use(response: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp) -> DiskUse:
-    """Parses a ``GET /system/df`` response. ``snapshot`` shows which services mount a volume."""
+    """Parses a ``GET /system/df`` response. ``snapshot`` is used to find the services that mount a volume."""
     containers = _items(response, "Containers", "ContainerUsage")
     by_kind = {
         "cache": [*_cache(_items(response, "BuildCache", "BuildCacheUsage"), clean_up)],
@@ -115,7 +114,7 @@ def disk_use(response: Json, snapshot: Snapshot, node_id: str, clean_up: CleanUp
 
 
 def _items(response: Json, name: str, newer: str) -> _Items:
-    """Returns the entries of one kind, which API 1.52 lists under ``newer``."""
+    """Returns one section of a ``/system/df`` response. ``newer`` is the section's key since API 1.52."""
     return [item for item in nested(response, name) or nested(response, newer, "Items") or () if isinstance(item, dict)]
 
 
@@ -142,7 +141,7 @@ def _images(items: _Items, containers: _Items, clean_up: CleanUp) -> Iterator[Di
     shared = {str(item.get("Id")): max(0, int(item.get("SharedSize") or 0)) for item in items}
     for id, image in images.items():
         removed = id in clean_up.images
-        filtered = "docker's pruneFilters keep it" if clean_up.filters else ""
+        filtered = "kept by docker's pruneFilters" if clean_up.filters else ""
         keep_reason = "" if removed or id in used else clean_up.kept.get(id, filtered)
         frees = image.size - shared[id] if removed else None
         yield DiskItem(f"image {image.name}", image.size, listing(used.get(id, ())), frees, keep_reason)
@@ -187,7 +186,7 @@ def _cache(items: _Items, clean_up: CleanUp) -> Iterator[DiskItem]:
 
 
 async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:
-    """Queries every connected node. Other nodes are included with the reason why they were skipped."""
+    """Returns the disk usage of every node. For a node that cannot be queried, only ``problem`` is filled in."""
     snapshot, gate = cluster.snapshot, asyncio.Semaphore(AT_ONCE)
 
     async def query_node(node_id: str, node: Node | None) -> DiskUse:

@@ -24,43 +24,47 @@ _OWN = frozenset({"Host", "User-Agent", "Content-Length", "Transfer-Encoding", "
 
 @dataclass(frozen=True, slots=True)
 class DockerConfig:
-    """The settings that dnet-tui uses. ``problem`` is a message for the user, or empty."""
+    """The settings from docker's ``config.json`` that dnet-tui uses. ``problem`` describes any errors in the file."""
 
     path: Path
     context: str = ""
-    """``currentContext``."""
+    """The ``currentContext`` setting."""
     headers: Mapping[str, str] = field(default_factory=dict)
     """``HttpHeaders``, or their replacement from ``DOCKER_CUSTOM_HEADERS``; sent with each request."""
     auths: Mapping[str, Mapping[str, str]] = field(default_factory=dict, repr=False)
-    """Credentials by registry: ``username``, ``password``, ``identitytoken``; ``damaged`` if they are unreadable."""
+    """Credentials by registry, with the keys ``username``, ``password`` and ``identitytoken``, or the key ``damaged``
+    if they are unreadable.
+    """
     store: str = ""
     """``credsStore``: the suffix of the credential helper's name."""
     helpers: Mapping[str, str] = field(default_factory=dict)
-    """``credHelpers``: the same, per registry."""
+    """``credHelpers``: the suffix of the credential helper's name, by registry."""
     proxies: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Variables from ``proxies.default`` that new containers receive, e.g. ``HTTP_PROXY``."""
     prune_filters: tuple[str, ...] = ()
-    """``pruneFilters``, which every ``docker … prune`` adds to its own: ``label!=keep``."""
+    """``pruneFilters``: filters added to every ``docker … prune``, such as ``label!=keep``."""
     problem: str = ""
 
 
 def folder(env: Mapping[str, str], home: Path) -> Path:
-    """Returns the folder of docker's configuration and contexts."""
+    """Returns the directory of docker's configuration and contexts."""
     return Path(env["DOCKER_CONFIG"]) if env.get("DOCKER_CONFIG") else home / ".docker"
 
 
 def load(env: Mapping[str, str], home: Path) -> DockerConfig:
-    """Reads the settings. Never raises: a broken file must not stop a user whose engine is at the default socket."""
+    """Loads docker's ``config.json``. Never raises, so that a broken file does not prevent connecting to the default
+    socket.
+    """
     path = folder(env, home) / "config.json"
     problems: list[str] = []
     try:
-        reader = _ConfigReader(f"docker's {path}", fields(value(path.read_bytes())), problems)
+        reader = _ConfigReader(f"docker's {path}", fields(parse_first_json(path.read_bytes())), problems)
     except FileNotFoundError:
         reader = _ConfigReader("", {}, problems)
     except (OSError, ValueError) as error:
         reader = _ConfigReader("", {}, problems)
         reason = (error.strerror or str(error)).lower() if isinstance(error, OSError) else str(error)
-        problems.append(f"Docker's {path} cannot be read: {reason}. Its current context is not used, nor by docker.")
+        problems.append(f"Docker's {path} cannot be read: {reason}. Like docker, dnet-tui ignores its current context.")
     custom = env.get("DOCKER_CUSTOM_HEADERS")
     return DockerConfig(
         path,
@@ -76,7 +80,7 @@ def load(env: Mapping[str, str], home: Path) -> DockerConfig:
 
 
 class _ConfigReader:
-    """Typed access to the file's values. Values of the wrong type are skipped and reported."""
+    """Typed access to the values in docker's ``config.json``. Values of the wrong type are skipped and reported."""
 
     def __init__(self, where: str, values: Mapping[str, object], problems: list[str]) -> None:
         self._where, self._values, self._problems = where, values, problems
@@ -84,14 +88,14 @@ class _ConfigReader:
     def text(self, name: str) -> str:
         raw = self._values.get(name.lower(), "")
         if not isinstance(raw, str):
-            self._report_wrong_type(name, "a text")
+            self._report_wrong_type(name, "a string")
             return ""
         return raw
 
     def texts(self, name: str) -> dict[str, str]:
         entries = self._objects(name)
         for odd in [key for key, inner in entries.items() if not isinstance(inner, (str, NoneType))]:
-            self._report_wrong_type(f"{odd} of {name}", "a text")
+            self._report_wrong_type(f"{odd} of {name}", "a string")
         return {key: inner for key, inner in entries.items() if isinstance(inner, str)}
 
     def strings(self, name: str) -> tuple[str, ...]:
@@ -123,7 +127,7 @@ class _ConfigReader:
                     by_registry[registry] |= credentials(by_registry[registry].pop("auth"))
             except ValueError:
                 by_registry[registry] = {"damaged": "yes"}
-                self._report_wrong_type(f"{registry} of auths", "a user and a password")
+                self._report_wrong_type(f"auths entry {registry}", "a username and password")
         return by_registry
 
     def _objects(self, name: str) -> dict[str, object]:
@@ -134,18 +138,18 @@ class _ConfigReader:
         return raw
 
     def _report_wrong_type(self, name: str, expected: str) -> None:
-        self._problems.append(f"In {self._where}, {name} is not {expected}: it is left out.")
+        self._problems.append(f"In {self._where}, {name} is not {expected} and is ignored.")
 
 
 def credentials(auth: str) -> dict[str, str]:
-    """Returns ``username`` and ``password`` of an ``auth``, the base64 of ``user:password``. Raises ``ValueError``."""
+    """Decodes an ``auth`` (base64 of ``user:password``) into ``username`` and ``password``. Raises ``ValueError``."""
     user, colon, password = base64.b64decode(auth, validate=True).decode("utf-8", "replace").partition(":")
     if not user or not colon:
         raise ValueError("it is not user:password")
     return {"username": user, "password": password.strip("\0")}
 
 
-def value(data: bytes) -> object:
+def parse_first_json(data: bytes) -> object:
     """Parses the first JSON value in a file, or returns ``None`` if it is empty.
 
     Raises ``ValueError`` with the line of the error.
@@ -157,8 +161,8 @@ def value(data: bytes) -> object:
     try:
         parsed, _ = json.JSONDecoder(parse_constant=_no_constant).raw_decode(text, start)
     except json.JSONDecodeError as error:
-        what = "it begins with a byte-order mark" if text.startswith("\ufeff") else error.msg.lower()
-        raise ValueError(f"{what} (line {error.lineno})") from error
+        reason = "it begins with a byte-order mark" if text.startswith("\ufeff") else error.msg.lower()
+        raise ValueError(f"{reason} (line {error.lineno})") from error
     except RecursionError as error:
         raise ValueError("it is nested too deeply") from error
     return parsed
@@ -177,11 +181,11 @@ def fields(parsed: object) -> dict[str, object]:
 
 
 def _no_constant(name: str) -> object:
-    raise ValueError(f"{name} is no JSON")
+    raise ValueError(f"{name} is not valid JSON")
 
 
 def _custom(text: str, problems: list[str]) -> dict[str, str]:
-    """Parses ``name=value,"other=a,b"``."""
+    """Parses ``DOCKER_CUSTOM_HEADERS``, a CSV list such as ``name=value,"other=a,b"``."""
     from backends.change.cli.flag_error import BadValue
     from backends.change.cli.value_types import read_record
 
@@ -201,7 +205,7 @@ def _sendable(headers: Mapping[str, str], problems: list[str]) -> dict[str, str]
     for name, text in headers.items():
         if not _NAME.match(name) or _CONTROL.search(text):
             problems.append(
-                f"The header {name!r} of docker's configuration is not sent: HTTP has no such name or value."
+                f"The header {name!r} in docker's configuration is not sent: invalid HTTP header name or value."
             )
         else:
             valid["-".join(part.capitalize() for part in name.split("-"))] = text.strip(" \t")

@@ -11,7 +11,10 @@ from typing import Any
 
 
 class BackendError(Exception):
-    """Base class. ``hint`` may be empty; ``original`` is the engine's full message."""
+    """Base class of backend errors.
+
+    ``hint`` is optional advice for the user; ``original`` is the engine's unedited error message.
+    """
 
     def __init__(self, message: str, *, hint: str = "", original: str = "") -> None:
         super().__init__(message)
@@ -28,7 +31,7 @@ class BadAddress(Unreachable):
 
 
 class WrongEngine(Unreachable):
-    """A different node's engine responded instead of the intended one. Its data is not used."""
+    """The connection reached the engine of a different node than the intended one, so the response is discarded."""
 
 
 class PermissionRefused(BackendError):
@@ -72,17 +75,21 @@ class NoQuorum(ApiError):
 
 
 class Unsupported(BackendError):
-    """The engine's API version cannot do this."""
+    """The engine's API version does not support the operation."""
 
 
 class ReadOnly(BackendError):
-    """The session is read-only. ``why`` is ``True`` for ``--readonly`` or an equivalent setting, or else a message."""
+    """Raised on an attempt to change something in a read-only session.
+
+    Pass ``why=True`` if the session is read-only because of ``--readonly`` or an equivalent setting. If it is read-only
+    because of configuration errors, pass the message to show.
+    """
 
     def __init__(self, why: bool | str = True) -> None:
         if isinstance(why, str):
-            super().__init__(why, hint="`dnet-tui config` lists what is wrong; it is read when dnet-tui starts.")
+            super().__init__(why, hint="`dnet-tui config` lists the errors; the configuration is read at startup.")
         else:
-            super().__init__("This session changes nothing.", hint="--readonly or the configuration forbids it.")
+            super().__init__("This session is read-only.", hint="--readonly or the configuration forbids changes.")
 
 
 class AuthRefused(PermissionRefused):
@@ -93,7 +100,7 @@ class AuthRefused(PermissionRefused):
 
 
 class HostKeyRefused(PermissionRefused):
-    """The SSH server's host key is not trusted; only the initial handshake was sent.
+    """The SSH server's host key is not trusted, so the connection was closed before the login.
 
     ``fingerprint`` (``SHA256:…``) and ``algorithm`` (``ssh-ed25519``) describe the presented key. ``files`` are the
     known_hosts files that were searched.
@@ -114,7 +121,7 @@ class HostKeyRefused(PermissionRefused):
 
 
 class HostKeyUnknown(HostKeyRefused):
-    """No key is known for this host.
+    """The SSH server has no entry in any known_hosts file.
 
     ``key`` is the presented key in OpenSSH format (``ssh-ed25519 AAAA…``). ``known_as`` lists other hosts with the same
     key.
@@ -126,9 +133,9 @@ class HostKeyUnknown(HostKeyRefused):
 
 
 class HostKeyChanged(HostKeyRefused):
-    """A different key is recorded for this host at ``line`` of ``file``. This cannot be overridden.
+    """The SSH server's host key differs from the one in known_hosts. The user cannot override this error.
 
-    ``old_fingerprint`` and ``old_algorithm`` describe the recorded key.
+    ``file`` and ``line`` locate the recorded key; ``old_fingerprint`` and ``old_algorithm`` describe it.
     """
 
     def __init__(
@@ -148,11 +155,15 @@ class HostKeyChanged(HostKeyRefused):
 
 
 class HostKeyRevoked(HostKeyRefused):
-    """The presented key is marked as revoked. This cannot be overridden."""
+    """The SSH server's host key is marked as revoked in known_hosts. The user cannot override this error."""
 
 
 def last_address(error: BaseException) -> BaseException:
-    """Returns the error for the last address tried; asyncio merges the errors of all addresses into one message."""
+    """Extracts the error of the last connection attempt from a combined asyncio error.
+
+    If a host name has several IP addresses, asyncio tries each and merges the failures into one ``OSError``. Any other
+    error is returned unchanged.
+    """
     if isinstance(error, OSError) and error.errno is None:
         numbers = re.findall(r"\[Errno (\d+)\] ([^,(]*)", str(error))
         if numbers:

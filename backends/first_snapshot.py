@@ -1,4 +1,7 @@
-"""Builds a snapshot from prefetched responses without an event loop; the feed and asyncio are slow to import."""
+"""Builds the first snapshot of the cluster at startup, from prefetched Engine API responses.
+
+This avoids importing asyncio and the feed, the component that keeps the snapshot current; both are slow to import.
+"""
 
 from __future__ import annotations
 
@@ -26,10 +29,10 @@ from backends.wire import decode
 
 
 def first_snapshot(responses: Prefetch, endpoint: str, kinds: Iterable[Kind], certificate: bool) -> Snapshot | None:
-    """Builds a snapshot from responses that have already arrived.
+    """Builds a cluster snapshot from the Engine API responses that were prefetched at startup.
 
-    Returns ``None`` if one is missing or invalid, or the swarm reports an error; the feed then finds the cause.
-    ``certificate`` says whether the expiry date of the swarm's certificate is needed.
+    Returns ``None`` if a response is missing or invalid, or if the swarm reports an error; the regular connection then
+    diagnoses the cause. Set ``certificate`` if the expiry date of the swarm's certificate is needed.
     """
     now = time.time()
     try:

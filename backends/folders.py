@@ -1,6 +1,7 @@
 """The user's home, configuration, state and cache directories.
 
-Keep imports to a minimum of the standard library: this module is loaded in the first milliseconds of startup.
+Import as little as possible, and only from the standard library: this module is loaded in the first milliseconds of
+startup.
 """
 
 from __future__ import annotations
@@ -15,8 +16,10 @@ _APP_NAME = "dnet-tui"
 
 
 def home(environ: Mapping[str, str] | None = None) -> str:
-    """Returns ``HOME`` if it is absolute, else the account's home directory (systemd units have no ``HOME``), else
-    ``/``.
+    """Returns the user's home directory.
+
+    Uses ``HOME`` if it is an absolute path. Otherwise, as in a systemd unit, falls back to the password database, then
+    to ``/``.
     """
     named = (os.environ if environ is None else environ).get("HOME", "")
     if os.path.isabs(named):
@@ -49,19 +52,20 @@ def config_file(environ: Mapping[str, str] | None = None) -> str:
 
 
 def state(environ: Mapping[str, str] | None = None) -> str:
-    """Returns the folder of journal, history and log, in ``XDG_STATE_HOME``."""
+    """Returns the directory for the change journal, command history and log file, under ``XDG_STATE_HOME``."""
     return _folder("XDG_STATE_HOME", ".local/state", environ)
 
 
 def cache() -> str:
-    """Returns the folder of compiled modules, in ``XDG_CACHE_HOME``."""
+    """Returns the directory for cached Python bytecode, under ``XDG_CACHE_HOME``."""
     return _folder("XDG_CACHE_HOME", ".cache", None)
 
 
 def make_private(path: str) -> bool:
-    """Creates a directory and returns whether this user owns it and no one else can write to it.
+    """Creates a directory if needed, and returns whether this user owns it and no one else can write to it.
 
-    Creates nothing inside another user's directory, which ``HOME`` may be under sudo.
+    Returns ``False`` without creating it if its nearest existing parent belongs to another user, as ``HOME`` may under
+    sudo.
     """
     ancestor = os.path.dirname(path)
     try:
@@ -78,12 +82,14 @@ def make_private(path: str) -> bool:
 
 def _folder(variable: str, default: str, environ: Mapping[str, str] | None) -> str:
     named = (os.environ if environ is None else environ).get(variable, "")
-    # The specification demands that relative paths are ignored.
+    # The XDG specification requires relative paths to be ignored.
     return os.path.join(named if os.path.isabs(named) else os.path.join(home(environ), default), _APP_NAME)
 
 
 def write_private(path: str | os.PathLike[str], text: str) -> None:
-    """Writes a file atomically. The file and a new parent directory are private from the start. Raises ``OSError``."""
+    """Writes a file atomically. The file, and its parent directory if missing, are created with owner-only permissions.
+    Raises ``OSError``.
+    """
     path = os.fspath(path)
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     new = f"{path}.{os.getpid()}"
@@ -104,6 +110,6 @@ def write_error_message(path: str, error: OSError) -> str:
     if not path.startswith(f"{folder}/"):
         return f"{path} cannot be written: {error.strerror or error}."
     return (
-        f"The state folder {folder} cannot be written: {error.strerror or error}. "
-        "XDG_STATE_HOME=FOLDER puts it elsewhere."
+        f"The state directory {folder} cannot be written: {error.strerror or error}. "
+        "Set XDG_STATE_HOME to use another directory."
     )

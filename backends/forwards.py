@@ -1,7 +1,7 @@
-"""Forwards ports from this machine's loopback to containers on any node.
+"""Forwards local loopback ports to containers on any node.
 
-The node itself connects to the container, which also works for images without any tools. A port that is only open
-inside the container or on an overlay network is reached through a relay program in the container or on its node.
+The connection to the container is made from its node, so the image needs no tools. A port that is reachable only inside
+the container or on an overlay network is accessed through a relay program in the container or on its node.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from backends.transport.pipe import PlainPipe, TcpPipe, relay
 _GATEWAY = "docker_gwbridge"
 #: Docker's embedded DNS server in each container.
 _DNS = "127.0.0.11"
-#: Reads both tables of open sockets; the second is absent without IPv6.
+#: Prints a process's IPv4 and IPv6 TCP socket tables; the latter is absent without IPv6.
 _TABLES = "cat /proc/{0}/net/tcp /proc/{0}/net/tcp6 2>/dev/null"
 #: Limits in bytes and seconds for commands in the container, whose programs are untrusted.
 _MAX_OUTPUT, _COMMAND_TIMEOUT = 4 << 20, 10.0
@@ -44,7 +44,7 @@ _FIRST_UNPRIVILEGED_PORT = 1024
 
 
 def listeners(table: str) -> Mapping[int, tuple[str, ...]]:
-    """Reads the addresses of each listening TCP port from ``/proc/net/tcp`` and ``tcp6``."""
+    """Parses ``/proc/net/tcp`` and ``tcp6``; returns the bound addresses of each listening TCP port."""
     by_port: dict[int, tuple[str, ...]] = {}
     for text, port in re.findall(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) \S+ 0A ", table, re.MULTILINE):
         # The kernel prints 32-bit words in host byte order.
@@ -56,11 +56,14 @@ def listeners(table: str) -> Mapping[int, tuple[str, ...]]:
 
 
 class PortsSwapped(Unreachable):
-    """Nothing in the container listens on the port, but something listens on the one that was given as local."""
+    """Raised if the user appears to have swapped the local port and the container port of a port forward.
+
+    The container listens on the number given as the local port, but not on the one given as the container port.
+    """
 
 
 class RelayPipe:
-    """Implements ``TcpPipe`` on a relay program that is connected to the port."""
+    """A ``TcpPipe`` that reaches a container's port through the stdin and stdout of a program such as ``socat``."""
 
     def __init__(self, session: ExecSession) -> None:
         self._session = session
@@ -81,7 +84,7 @@ class RelayPipe:
 
 @dataclass(frozen=True, slots=True)
 class ForwardRoute:
-    """Route to a container's port: an address that its node can reach, or a relay command."""
+    """How to connect to a container's port: through an address reachable from its node, or through a relay command."""
 
     description: str
     address: str = ""
@@ -89,28 +92,31 @@ class ForwardRoute:
     on_node: bool = False
 
 
-_BY_NODE = "dialled by its node"
+_BY_NODE = "directly from its node"
 
 
 class Dialer:
-    """Connections to one TCP port of a container."""
+    """Opens connections to one TCP port of a container."""
 
     def __init__(self, cluster: Cluster, container: Container, port: int) -> None:
         self._cluster, self.container, self._port = cluster, container, port
         self.route: ForwardRoute | None = None
         self._attachment: tuple[str, Json] | None = None
-        """The container, process and networks for which ``route`` is valid."""
+        """(``"CONTAINER_ID PID"``, network settings) when ``route`` was found. If either changes, ``route`` is reset.
+        """
 
     @property
     def description(self) -> str:
-        """How the container is reached."""
+        """How the container's port is reached, such as ``via socat in the container``; empty if not yet known."""
         return self.route.description if self.route is not None else ""
 
     async def check(self, local: int) -> str:
-        """Checks that the port is open without connecting, since a server may accept only one client.
+        """Checks that the container listens on the forward's remote port, and returns a description of the likely
+        route.
 
-        Returns a description of the likely route. Raises ``BackendError``, or ``PortsSwapped`` if only ``local`` is
-        open.
+        Does not connect, since a server may accept only one client. ``local`` is the forward's local port: if the
+        container listens on that number instead, the user has mixed up the two, and ``PortsSwapped`` is raised. Raises
+        ``BackendError`` for other failures.
         """
         inspected, pid = await self._inspect()
         open_ports = await self._open_ports(pid)
@@ -127,7 +133,10 @@ class Dialer:
         return self.route.description
 
     async def dial(self) -> TcpPipe:
-        """Opens a connection, to the replacement container if the swarm has replaced it. Raises ``BackendError``."""
+        """Opens a TCP connection to the container's port. Raises ``BackendError``.
+
+        If Swarm has replaced the container's task, connects to the new task's container.
+        """
         self.container = successor(self._cluster.snapshot, self.container)
         inspected, pid = await self._inspect()
         if self.route is not None:
@@ -148,7 +157,7 @@ class Dialer:
         inspected = await self._cluster.inspect(self.container.key)
         state = inspected.get("State") if isinstance(inspected, dict) else None
         if not isinstance(inspected, dict) or not isinstance(state, dict) or not state.get("Running"):
-            raise NotFound("The container does not run: a port needs a running one.", status=409)
+            raise NotFound("The container is not running, so its port cannot be forwarded.", status=409)
         pid = str(int(str(state.get("Pid") or 0)))
         attachment = (f"{self.container.id} {pid}", nested(inspected, "NetworkSettings", "Networks"))
         if attachment != self._attachment:  # the old address or PID may belong to another container now
@@ -166,7 +175,7 @@ class Dialer:
         return RelayPipe(await self._cluster.exec(self.container.key, request))
 
     async def _addresses(self, inspected: dict[str, Json]) -> list[str]:
-        """Returns the container's addresses that its node can reach: those on bridges, not on overlays."""
+        """Returns the container's bridge network addresses. Overlay addresses are unreachable from the node."""
         if self._cluster.nodes is None:
             return []
         if self.container.network_mode == "host":
@@ -183,7 +192,10 @@ class Dialer:
         return [address for address in addresses if address]
 
     async def _open_ports(self, pid: str) -> Mapping[int, tuple[str, ...]] | None:
-        """Returns the container's listening ports, or ``None`` if neither its node nor the container can list them."""
+        """Returns the container's listening TCP ports, each with the addresses it is bound to.
+
+        Returns ``None`` if the socket table can be read neither on the node nor in the container.
+        """
         table, nodes = "", self._cluster.nodes
         if nodes is not None:
             with contextlib.suppress(BackendError):
@@ -196,16 +208,17 @@ class Dialer:
         return listeners(table) if "local_address" in table else None
 
     async def _find_relay(self, pid: str, open_ports: Mapping[int, tuple[str, ...]] | None) -> ForwardRoute:
-        """Finds a program that can reach the port from inside.
+        """Finds a program, such as ``socat``, that can connect to the port from inside the container's network
+        namespace.
 
-        Raises ``Unreachable`` if there is none or nothing listens.
+        Raises ``Unreachable`` if there is no such program or the port is closed.
         """
         nodes, ports_known, open_ports = self._cluster.nodes, open_ports is not None, open_ports or {}
         if ports_known and self._port not in open_ports:
             others = listing([str(port) for port in sorted(open_ports)], 8)
             raise Unreachable(
                 f"Nothing in the container listens on TCP port {self._port}.",
-                hint=f"It listens on {others}." if others else "It listens on no port.",
+                hint=f"It listens on {others}." if others else "It has no listening ports.",
             )
         address = open_ports.get(self._port, ("127.0.0.1",))[0]
         if ip_address(address).is_unspecified:
@@ -214,20 +227,20 @@ class Dialer:
         with contextlib.suppress(BackendError):
             tool = (await self._output("sh", "-c", names)).strip().rpartition("/")[2]
             if tool in _TOOLS:
-                return ForwardRoute(f"by {tool} in the container", command=_relay_command(tool, address, self._port))
+                return ForwardRoute(f"via {tool} in the container", command=_relay_command(tool, address, self._port))
         if nodes is not None and (await nodes.run(self.container.node_id, "id -u")).stdout.strip() == b"0":
             args = ("nsenter", "-t", pid, "-n", *_relay_command("bash", address, self._port))
-            return ForwardRoute("by its node, in the container's network", command=(shlex.join(args),), on_node=True)
-        where = f" is open on {address} only" if ports_known else " is not reached from outside"
+            return ForwardRoute("via nsenter on its node", command=(shlex.join(args),), on_node=True)
+        where = f" is open on {address} only" if ports_known else " is unreachable from outside"
         raise Unreachable(
             f"TCP port {self._port}{where}, and the image has none of {listing(_TOOLS)} to reach it from inside.",
-            hint="A login as root on its node would do.",
+            hint="Log in to its node as root, so that dnet-tui can enter the container's network namespace.",
         )
 
     async def _output(self, *command: str) -> str:
         """Runs a short command in the container and returns its output.
 
-        Raises ``BackendError``, also if a limit is exceeded.
+        Raises ``BackendError`` on failure or if a limit is exceeded.
         """
         session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
         pipe, output = RelayPipe(session), b""
@@ -238,7 +251,7 @@ class Dialer:
                     if len(output) > _MAX_OUTPUT:
                         raise Unreachable(f"{command[0]} in the container wrote more than {_MAX_OUTPUT >> 20} MiB.")
         except TimeoutError as error:
-            raise TimedOut(f"{command[0]} in the container did not end within {_COMMAND_TIMEOUT:g} s.") from error
+            raise TimedOut(f"{command[0]} in the container did not finish within {_COMMAND_TIMEOUT:g} s.") from error
         finally:
             await session.close()
         return output.decode("utf-8", "replace")
@@ -262,18 +275,18 @@ class Forward:
     node_id: str
     port: int
     address: str
-    """Local address that it listens on."""
+    """Local address to listen on."""
     local: int
     route: str = ""
-    """Description of how the container is reached."""
+    """How the container's port is reached, such as ``via socat in the container``."""
     users: frozenset[int] | None = None
     """IDs of the users who may connect; ``None`` if unrestricted."""
     loopback: bool = True
     """False if other machines may be able to connect."""
     refused: int = 0
-    """Number of connections that were refused because of their user."""
+    """Number of connections refused because they came from an unauthorized user."""
     last_refused: bool = False
-    """True if ``problem`` is such a refusal."""
+    """True if ``problem`` reports a connection from an unauthorized user."""
     active: int = 0
     """Number of open connections."""
     total: int = 0
@@ -284,12 +297,12 @@ class Forward:
 
     @property
     def listen_address(self) -> str:
-        """``127.0.0.1:8080``."""
+        """Local address and port, e.g. ``127.0.0.1:8080``."""
         return f"[{self.address}]:{self.local}" if ":" in self.address else f"{self.address}:{self.local}"
 
     @property
     def access(self) -> str:
-        """Who can connect."""
+        """Who may connect to the local port, as display text such as ``alice only``."""
         if self.users is not None:
             return f"{listing(sorted(map(peers.user_name, self.users)))} only"
         return "every user of this machine" if self.loopback else "everyone who can reach this address"
@@ -315,12 +328,10 @@ class _CountingPipe(PlainPipe):
 
 
 class Forwards:
-    """All port forwards of this process. They end when it exits."""
+    """Manages this process's forwards from local ports to container ports."""
 
     def __init__(self, cluster: Cluster, on_problem: Callable[[Forward], None] = lambda _: None) -> None:
-        """``on_problem`` is called when a connection fails or is refused, unless the reason is the same as last
-        time.
-        """
+        """``on_problem`` is called when a connection fails or is refused, but not for repeats of the same error."""
         self._cluster, self._on_problem = cluster, on_problem
         self.open: dict[int, Forward] = {}
         self._ids = itertools.count(1)
@@ -330,14 +341,14 @@ class Forwards:
     async def add(
         self, key: Key, name: str, port: int, local: int = 0, address: str = "127.0.0.1", *, all_users: bool = False
     ) -> Forward:
-        """Forwards a container port.
+        """Starts forwarding a local port to ``port`` of the container or task ``key``.
 
-        Without ``local``, the local port is the same number (plus 8000 below 1024) or any free one. On a loopback
-        address only the current user may connect, unless ``all_users`` is set. Raises ``BackendError`` if the port is
-        not open or the local port is in use.
+        ``local`` is the local port. It defaults to ``port`` (``port + 8000`` for ports below 1024), or to any free port
+        if that one is taken. On a loopback address only the current user may connect, unless ``all_users`` is set.
+        Raises ``BackendError`` if the container's port is not open or the local port is in use.
         """
-        # From our own container, the port could only be exposed by ``docker run -p``, which never reaches its loopback.
-        if address not in ("0.0.0.0", "::") and (lacking := own_container.hint(own_container.Part.NETWORK)):
+        # If dnet-tui runs in a container, only ``docker run -p`` can expose the port, and that never reaches loopback.
+        if address not in ("0.0.0.0", "::") and (lacking := own_container.hint(own_container.HostResource.NETWORK)):
             raise Unreachable(lacking)
         container = await container_at(self._cluster, key)
         dialer = Dialer(self._cluster, container, port)
@@ -358,7 +369,7 @@ class Forwards:
         return self.open[id]
 
     def end(self, id: int) -> None:
-        """Stops listening; established connections stay open."""
+        """Closes the local port of the forward ``id``. Established connections stay open."""
         if self.open.pop(id, None) is not None:
             self._servers[id].close()
 
@@ -386,15 +397,20 @@ class Forwards:
             self._on_problem(forward)
 
     def _admits(self, forward: Forward, writer: asyncio.StreamWriter) -> bool:
-        """Returns whether a client may connect, and records a refusal. Clients with an unknown user are refused."""
+        """Returns whether the local user who opened a connection may use ``forward``. A refusal is recorded on it.
+
+        If access is restricted and the user cannot be identified, the connection is refused.
+        """
         if forward.users is None:
             return True
         peer, local = writer.get_extra_info("peername"), writer.get_extra_info("sockname")
         uid = peers.peer_user(peer, local) if peer and local else None
         if uid in forward.users:
             return True
-        whose = "that closed before its user was known" if uid is None else f"of {peers.user_name(uid)}"
-        problem = f"A connection {whose} was refused: the port is open to {forward.access}. --all-users lifts that."
+        whose = "that closed before its user was identified" if uid is None else f"from {peers.user_name(uid)}"
+        problem = (
+            f"A connection {whose} was refused: the port is open to {forward.access}. Use --all-users to allow it."
+        )
         self._update(replace(forward, refused=forward.refused + 1, last_refused=True, problem=problem))
         return False
 
@@ -428,7 +444,7 @@ class Forwards:
 async def _listen(
     serve: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]], address: str, ports: Sequence[int]
 ) -> asyncio.Server:
-    """Listens on the first port that is free. Raises ``Unreachable``."""
+    """Starts a TCP server on the first of ``ports`` that is free. Raises ``Unreachable`` if none is."""
     for port in ports:
         try:
             return await asyncio.start_server(serve, address, port)
@@ -436,16 +452,19 @@ async def _listen(
             failed = error
     number = int(getattr(failed, "errno", None) or 0)  # negative for name resolution errors
     if number <= 0 or number == EADDRNOTAVAIL:
-        raise Unreachable(f"{address} is no address of this machine.", original=str(failed))
+        raise Unreachable(f"{address} is not an address of this machine.", original=str(failed))
     raise Unreachable(
         f"{address} port {ports[-1]} cannot be used here: {os.strerror(number).lower()}.",
-        hint="Without a local port a free one is chosen." if ports[-1] else "",
+        hint="Omit the local port to use a free one." if ports[-1] else "",
         original=str(failed),
     )
 
 
 async def container_at(cluster: Cluster, key: Key) -> Container:
-    """Finds a container, or that of a task, which may not be listed yet. Raises ``BackendError``."""
+    """Returns the container that ``key`` identifies, or the container of the task that it identifies.
+
+    Asks the node's engine if a task's container is not in the snapshot yet. Raises ``BackendError``.
+    """
     snapshot = cluster.snapshot
     container = snapshot.containers.get(key.id)
     task = snapshot.tasks.get(key.id) if key.kind is Kind.TASK else None
@@ -454,18 +473,18 @@ async def container_at(cluster: Cluster, key: Key) -> Container:
         listed = await engine.list(Kind.CONTAINER, {"id": [task.container_id]})
         container = next((one for one in listed if isinstance(one, Container)), None)
     if container is None:
-        raise NotFound("The container is gone.", status=404)
+        raise NotFound("The container no longer exists.", status=404)
     return container
 
 
 def is_running(snapshot: Snapshot, container: Container) -> bool:
-    """Returns whether a container or its replacement is running or paused."""
+    """Returns whether a container, or the one that Swarm replaced it with, is running or paused."""
     current = snapshot.containers.get(successor(snapshot, container).id)
     return current is not None and current.state in ("running", "paused")
 
 
 def successor(snapshot: Snapshot, container: Container) -> Container:
-    """Returns the container that replaced a task's container, or the same one if there is none."""
+    """Returns the container that replaced a task's container, or ``container`` itself if there is none."""
     current = snapshot.containers.get(container.id)
     slot_name = container.name.removesuffix(f".{container.task_id}")
     if not container.task_id or (current is not None and current.state == "running"):

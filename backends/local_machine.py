@@ -1,4 +1,4 @@
-"""Commands and login shells on the local machine, which is the host when dnet-tui runs in its image."""
+"""Commands and login shells on the local machine. When dnet-tui runs in its container, they run on the host."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends import folders, own_container
 from backends.api import Completed
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import EngineInfo
-from backends.own_container import Part
+from backends.own_container import HostResource
 from backends.transport.pipe import PlainPipe, TcpPipe
 
 #: Bytes kept per stream; the rest is only counted.
@@ -29,7 +29,7 @@ _CONNECT_TIMEOUT = 3.0
 
 
 def _python() -> str:
-    """Returns our own Python; empty in the image, whose files the host does not have."""
+    """Returns the path of the running interpreter; empty inside a container, since the host cannot access that path."""
     return "" if own_container.inside() else sys.executable
 
 
@@ -46,7 +46,7 @@ async def _start(command: str, *, stdin: int, stderr: int) -> subprocess.Process
 
 
 async def run_local(command: str, limit: float) -> Completed:
-    """Runs ``command`` with ``sh`` as our own user. Raises ``TimedOut`` after ``limit`` seconds."""
+    """Runs ``command`` with ``sh`` as the current user. Raises ``TimedOut`` after ``limit`` seconds."""
     process = await _start(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
     assert process.stdout is not None
     assert process.stderr is not None
@@ -55,7 +55,7 @@ async def run_local(command: str, limit: float) -> Completed:
             (out, lost_out), (err, lost_err) = await asyncio.gather(_read(process.stdout), _read(process.stderr))
             status = await process.wait()
     except TimeoutError as error:
-        raise TimedOut(f"This machine did not finish within {limit:g} s: {command}.") from error
+        raise TimedOut(f"Local command timed out after {limit:g} s: {command}.") from error
     finally:
         if process.returncode is None:
             with contextlib.suppress(ProcessLookupError):
@@ -79,11 +79,11 @@ async def connect_local(host: str, port: int) -> TcpPipe:
         async with asyncio.timeout(_CONNECT_TIMEOUT):
             return PlainPipe(*await asyncio.open_connection(host, port))
     except OSError as error:
-        raise Unreachable(f"{host}:{port} is not reached: {error.strerror or 'no answer'}.") from error
+        raise Unreachable(f"{host}:{port} is unreachable: {error.strerror or 'no response'}.") from error
 
 
 class LocalMachine:
-    """Implements ``backends.joining.machine.Machine``."""
+    """``Machine`` that runs its commands on the local host."""
 
     sudo = False
 
@@ -99,7 +99,7 @@ class LocalMachine:
 
 
 class LocalSession:
-    """Implements ``backends.api.ExecSession`` on a process without a terminal."""
+    """``ExecSession`` for a local process that is connected through pipes, without a terminal."""
 
     def __init__(self, process: subprocess.Process, command: str) -> None:
         self._process = process
@@ -116,14 +116,14 @@ class LocalSession:
             self._process.stdin.write(data)
             await self._process.stdin.drain()
         except OSError as error:
-            raise Disconnected("The command takes no more input: it has ended.", original=str(error)) from error
+            raise Disconnected("The command has exited and accepts no more input.", original=str(error)) from error
 
     async def write_eof(self) -> None:
         assert self._process.stdin is not None
         self._process.stdin.close()
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Ignored: it has no window."""
+        """Does nothing, since the session has no terminal."""
 
     async def wait(self) -> int:
         return await self._process.wait()
@@ -136,11 +136,13 @@ class LocalSession:
         await self._process.wait()
 
 
-def why_not_local(endpoint: str, engine: EngineInfo | None, host: str, needs: Part = Part.PROCESSES) -> str:
-    """Returns why an engine is not on this machine (``host``); empty if it is, or if it is not connected yet.
+def why_not_local(
+    endpoint: str, engine: EngineInfo | None, host: str, needs: HostResource = HostResource.PROCESSES
+) -> str:
+    """Returns why an engine is not on this machine (``host``); empty if it is local or not connected yet.
 
-    A socket may be forwarded from another machine (``ssh -L``) or into a container, so the engine's name decides.
-    ``needs`` is the host resource without which our own container counts as a different machine.
+    A socket may be forwarded from another machine (``ssh -L``) or into a container, so the check compares host names.
+    If dnet-tui runs in a container without the host resource ``needs``, the container counts as a different machine.
     """
     if not endpoint.startswith("unix:"):
         return "reached over the network, not over SSH"
@@ -148,7 +150,7 @@ def why_not_local(endpoint: str, engine: EngineInfo | None, host: str, needs: Pa
         return lacking
     name = engine.name if engine is not None else ""
     if name and host and name.partition(".")[0] != host.partition(".")[0]:
-        return f"its socket is here, on {host}, and it is not"
+        return f"its socket is on {host}, but the engine runs elsewhere"
     return ""
 
 
@@ -186,7 +188,7 @@ def _home() -> str:
 
 
 class LocalShell:
-    """Implements ``backends.api.ExecSession`` on a terminal."""
+    """``ExecSession`` for a local shell on a pseudo-terminal."""
 
     def __init__(self, master: int, process: subprocess.Process, command: tuple[str, ...]) -> None:
         self._master, self._process, self._command = master, process, command
@@ -196,7 +198,7 @@ class LocalShell:
 
     @property
     def command(self) -> tuple[str, ...]:
-        """Command that was started; empty for the login shell."""
+        """The command being run; empty for the login shell."""
         return self._command
 
     async def read(self) -> bytes:
@@ -215,7 +217,7 @@ class LocalShell:
         view, loop = memoryview(data), asyncio.get_running_loop()
         while view:
             if self._closed:
-                raise Disconnected("The shell takes no more input: it has ended.")
+                raise Disconnected("The shell has exited and accepts no more input.")
             try:
                 view = view[os.write(self._master, view) :]
             except BlockingIOError:
@@ -226,7 +228,7 @@ class LocalShell:
                 finally:
                     loop.remove_writer(self._master)
             except OSError as error:
-                raise Disconnected("The shell takes no more input: it has ended.", original=str(error)) from error
+                raise Disconnected("The shell has exited and accepts no more input.", original=str(error)) from error
 
     async def write_eof(self) -> None:
         """Sends the terminal's end-of-input character."""
@@ -265,8 +267,10 @@ class LocalShell:
 async def open_local_shell(
     command: str, *, size: tuple[int, int] = (80, 24), term: str = "xterm-256color"
 ) -> LocalShell:
-    """Opens the login shell of the current user, or ``command`` in it, on a terminal of ``size`` (columns, rows).
-    Raises ``Unreachable`` if it cannot be started."""
+    """Starts the current user's login shell on a terminal of ``size`` (columns, rows), running ``command`` if given.
+
+    Raises ``Unreachable`` if the shell cannot be started.
+    """
     shell, arguments = _login(command)
     master, slave = pty.openpty()
     try:
@@ -292,7 +296,7 @@ async def open_local_shell(
 
 
 def _take_terminal() -> None:
-    """Runs in the child: makes stdin its controlling terminal and resets ignored signals, as a login does.
+    """Makes stdin the child process's controlling terminal and resets ignored signals, as a login does.
 
     Without this, ctrl+c and job control would not work.
     """

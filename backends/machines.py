@@ -16,7 +16,7 @@ from backends.model import Node
 from backends.ssh.channels import open_tcp
 from backends.ssh.pool import SshPool
 from backends.ssh.questions import Questions
-from backends.ssh.report import Reach
+from backends.ssh.report import NodeAccessStatus
 from backends.ssh.resolve import Resolution, TargetResolver
 from backends.ssh.shell import open_shell, run_on
 from backends.ssh.target import NodeMapping, SshTarget
@@ -33,10 +33,10 @@ _MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class Machines:
-    """Transports by node ID.
+    """Manages the SSH transports to the swarm's nodes, by node ID.
 
-    ``first`` is the primary engine's transport, set by whoever creates it. If it uses SSH, it is the jump host for
-    nodes that are not directly reachable.
+    ``primary`` is the transport to the engine that dnet-tui was started on; whoever creates that transport sets the
+    attribute. If that engine is reached over SSH, its host is the jump host for nodes that are not directly reachable.
     """
 
     def __init__(
@@ -52,15 +52,15 @@ class Machines:
         """Called when a node's reachability or the pending prompts change."""
         self.pool.answers.on_change(lambda: self.on_change())
         self.resolver = TargetResolver(mappings=mappings)
-        self.first: Transport | None = None
+        self.primary: Transport | None = None
         self.sudo = sudo
-        """True if ``sudo -n docker`` may be tried where a mapping leaves it open."""
+        """Whether ``sudo -n docker`` may be tried on nodes whose own SSH settings do not set ``sudo``."""
         self._transports: dict[str, SshTransport] = {}
 
-    def first_transport(self, spec: EndpointSpec) -> SshTransport:
-        """Creates the primary engine's transport, which shares connections and prompts with the nodes."""
+    def primary_transport(self, spec: EndpointSpec) -> SshTransport:
+        """Creates the SSH transport to the engine that dnet-tui was started on, using the nodes' connection pool."""
         transport = transport_of(spec, self.pool, self.resolver, sudo=self.sudo)
-        self.first = transport
+        self.primary = transport
         return transport
 
     def transport(
@@ -88,10 +88,10 @@ class Machines:
             _relax_gc()
         return transport
 
-    async def test(self, node: Node, mapping: NodeMapping) -> Reach:
-        """Tests a mapping for a node without affecting open connections.
+    async def test(self, node: Node, mapping: NodeMapping) -> NodeAccessStatus:
+        """Tries to connect to a node with the SSH settings in ``mapping``, without affecting open connections.
 
-        The user requested this, so previously refused logins are tried again.
+        The user requested this test, so previously refused logins are tried again.
         """
         resolver = TargetResolver(mappings={node.id: mapping})
         resolution: Resolution | None = None
@@ -108,17 +108,17 @@ class Machines:
         try:
             await transport.open()
         except BackendError as error:
-            _log.debug("the test of %s: %s", node.name, error)
+            _log.debug("connection test for %s: %s", node.name, error)
         finally:
             await transport.close()
         return transport.reach
 
     def forget(self, node_id: str) -> None:
-        """Forgets a node that has left the swarm."""
+        """Drops the SSH transport of a node that has left the swarm."""
         self._transports.pop(node_id, None)
 
-    def reach(self, node_id: str) -> Reach | None:
-        """Returns how a node is reached or why not; ``None`` for unused ones."""
+    def reach(self, node_id: str) -> NodeAccessStatus | None:
+        """Returns the status of the SSH connection to a node; ``None`` if the node has no transport yet."""
         transport = self._transports.get(node_id)
         return transport.reach if transport is not None else None
 
@@ -128,19 +128,19 @@ class Machines:
         return transport.sudo if transport is not None else self.sudo
 
     def target(self, node_id: str) -> SshTarget | None:
-        """Returns the working login to a node; ``None`` if there is none yet."""
+        """Returns the SSH target that a node is connected through; ``None`` if there is none yet."""
         transport = self._transports.get(node_id)
         return transport.link.target if transport is not None and transport.link is not None else None
 
     async def allow(self, node_id: str) -> None:
-        """Allows new attempts at the user's request: reloads the SSH configuration and forgets refused logins."""
+        """Reloads the SSH configuration and clears refused logins, so that the user can retry a node."""
         self.resolver.forget()
         transport = self._transports.get(node_id)
         if transport is not None:
             await transport.allow()
 
     async def shell(self, target: SshTarget, request: ExecRequest) -> ExecSession:
-        """Opens a login shell, or runs ``request.command``, on the machine. Raises ``BackendError``."""
+        """Opens a login shell, or runs ``request.command``, on the SSH host ``target``. Raises ``BackendError``."""
         term = "xterm-256color" if request.tty else ""
         return await open_shell(self.pool, target, command=" ".join(request.command), size=request.size, term=term)
 
@@ -149,7 +149,7 @@ class Machines:
         return await run_on(self.pool, target, command, limit=limit)
 
     async def connect(self, target: SshTarget, host: str, port: int) -> TcpPipe:
-        """Opens a TCP connection from the machine. Raises ``BackendError``."""
+        """Opens a TCP connection to ``host:port`` through the SSH host ``target``. Raises ``BackendError``."""
         async with self.pool.lease(target) as link:  # the node's engine holds the connection open from then on
             return await open_tcp(link, host, port)
 
@@ -159,13 +159,13 @@ class Machines:
             node.address,
             node_id=node.id,
             manager_address=node.manager.address.rpartition(":")[0] if node.manager else "",
-            via=self.first_login(),
+            via=self.primary_target(),
             duplicate_name=twin,
         )
 
-    def first_login(self) -> SshTarget | None:
-        """Returns the SSH target of the primary engine; ``None`` if it is not reached over SSH."""
-        link = self.first.link if isinstance(self.first, SshTransport) else None
+    def primary_target(self) -> SshTarget | None:
+        """Returns the SSH target of the engine that dnet-tui was started on; ``None`` if it is not reached over SSH."""
+        link = self.primary.link if isinstance(self.primary, SshTransport) else None
         return link.target if link is not None else None
 
 

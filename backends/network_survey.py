@@ -1,7 +1,7 @@
-"""Fresh survey of networks and their users on every connected node, for prune, remove and connect.
+"""Fetches the networks and their attached objects from every connected node, before a prune, removal or connect.
 
-Lists on screen may be seconds old, and no user may be missed before a network is removed, so each node's networks and
-containers are fetched again. Nodes that cannot be queried are listed with the reason.
+The lists on screen may be seconds old, and no attached object may be missed before a network is removed, so each node's
+networks and containers are fetched again. Nodes that cannot be queried are listed with the reason.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ _KINDS = (Kind.NETWORK, Kind.CONTAINER)
 
 @dataclass(frozen=True, slots=True)
 class Survey:
-    """Result of a survey."""
+    """Freshly fetched networks and containers, and the nodes that did and did not respond."""
 
     snapshot: Snapshot
     """Snapshot with the networks and containers of the queried nodes, and the current services and tasks."""
     responded: frozenset[str] = frozenset()
-    """IDs of the nodes that responded; an empty ID is a standalone engine."""
+    """IDs of the nodes that responded; an engine outside a swarm has an empty ID."""
     missing: tuple[tuple[str, str], ...] = ()
-    """(host name, short reason) of the other nodes, sorted by name."""
+    """(host name, short reason) for each node that was skipped or did not respond, sorted by name."""
 
 
 def skip_reason(node: Node, snapshot: Snapshot) -> str:
@@ -48,12 +48,12 @@ def skip_reason(node: Node, snapshot: Snapshot) -> str:
         return "its engine is not connected"
     if link.state is LinkState.LIVE:
         return ""
-    reason = link.problem.removeprefix(f"{node.name}: ").rstrip(".") or "no answer yet"
+    reason = link.problem.removeprefix(f"{node.name}: ").rstrip(".") or "no response yet"
     return reason[:1].lower() + reason[1:]
 
 
 async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, kinds: Collection[Kind] = ()) -> Survey:
-    """Queries all nodes.
+    """Fetches the current networks and containers from every node.
 
     ``network`` is the ID of a network whose endpoints are needed too. Images and volumes are included if they are in
     ``kinds``. Raises ``BackendError`` only if the primary engine does not respond.
@@ -71,7 +71,7 @@ async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, k
             async with gate, asyncio.timeout(limit):
                 return await _query(await cluster.engine_at(node.id), node.id, network, all_kinds)
         except TimeoutError:
-            return "no answer"
+            return "no response"
         except BackendError as error:
             _log.debug("networks of %s: %s", node.name, error)
             return str(error).rstrip(".")
@@ -84,7 +84,7 @@ async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, k
 
 
 async def _query_primary(cluster: Cluster, network: str, kinds: Sequence[Kind]) -> Mapping[Kind, Sequence[Value]]:
-    """Queries the primary engine; a manager also reports services and tasks."""
+    """Fetches the objects of ``kinds`` from the primary engine, plus the services and tasks if it is a manager."""
     snapshot, engine = cluster.snapshot, cluster.engine
     by_kind = dict(await _query(engine, snapshot.node_id, network, kinds))
     if snapshot.is_manager:
@@ -149,7 +149,9 @@ def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Val
 
 
 def _add(networks: dict[str, Network], network: Network, is_primary: bool) -> None:
-    """Merges reports of a swarm network. The primary engine's takes precedence; endpoints are collected from all."""
+    """Merges one node's view of a swarm network into ``networks``. The primary engine takes precedence; endpoints are
+    collected from all nodes.
+    """
     before = networks.get(network.id)
     if before is None:
         networks[network.id] = network

@@ -23,19 +23,19 @@ _TIMEOUT, _CONCURRENCY = 20.0, 6
 
 @dataclass(frozen=True, slots=True)
 class ImageComparison:
-    """Result of comparing an image in use with its registry."""
+    """Result of checking whether the registry has a newer version of an image in use."""
 
     name: str
     """Name of the service or container, or the tag of an image."""
     image: str
-    """With its tag."""
+    """Image reference, including the tag."""
     newer: bool = False
     problem: str = ""
     """Why the comparison was not possible, as a sentence fragment."""
 
 
 async def compare(cluster: Cluster, objects: Collection[Service | Container | Image]) -> tuple[ImageComparison, ...]:
-    """Compares what is in use with what the registries have under the same tags now."""
+    """Compares the images in use with the images that their tags currently point to in the registries."""
     gate = asyncio.Semaphore(_CONCURRENCY)
 
     async def compare_one(obj: Service | Container | Image) -> ImageComparison:
@@ -56,7 +56,7 @@ async def compare(cluster: Cluster, objects: Collection[Service | Container | Im
 
 
 async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str) -> tuple[set[str], str]:
-    """Returns the image's digests in the repository of ``name``, and the reason to report if there are none."""
+    """Returns the image's digests in the repository of ``name``, and a message to show if there are none."""
     if isinstance(obj, Service):
         return {obj.image.partition("@")[2]} - {""}, "it was deployed without a digest"
     engine = await cluster.engine_at(obj.node_id)
@@ -70,16 +70,16 @@ async def _digests(cluster: Cluster, obj: Service | Container | Image, name: str
     digests = {text.partition("@")[2] for text in proven if repository(text) == repository(name)}
     in_containerd = nested(details, "Descriptor") or any(text.endswith(f"@{image.image_id}") for text in image.digests)
     if digests or not in_containerd:
-        return digests, "its image is of no registry"
+        return digests, "its image is not from a registry"
     digests = {image.image_id} if _may_query_registry(details, image, name) else set()
-    return digests, "nothing shows that its image came from a registry, so none was asked"
+    return digests, "its image may not be from a registry, so none was queried"
 
 
 def _may_query_registry(details: Json, image: Image, name: str) -> bool:
-    """Returns whether a registry may be queried for an image in the containerd store.
+    """Returns whether it is safe to ask a registry about an image from the containerd image store.
 
-    Locally built images have a digest there too. A name without a registry means Docker Hub, which must not learn the
-    names of private images.
+    In that store, locally built images also have a digest, so they look like pulled ones. A name without a registry
+    refers to Docker Hub, and the names of private images must not leak to it.
     """
     pulls = nested(details, "Identity", "Pull") or ()
     if repository(name) in {repository(with_tag(str(nested(pull, "Repository")))) for pull in pulls}:

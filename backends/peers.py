@@ -21,13 +21,13 @@ _ANY = 0xFFFFFFFF
 
 
 def allowed_users() -> frozenset[int]:
-    """Returns our own user ID, and under sudo that of the user who ran it."""
+    """Returns the current user ID and, under sudo, the invoking user's ID."""
     invoker = os.environ.get("SUDO_UID", "") if os.geteuid() == 0 else ""
     return frozenset({os.geteuid(), *([int(invoker)] if invoker.isascii() and invoker.isdigit() else [])})
 
 
 def user_name(uid: int) -> str:
-    """Returns the name of a user, else ``uid 1234``."""
+    """Returns the login name for ``uid``, or a label such as ``uid 1234`` if there is no such account."""
     try:
         return pwd.getpwuid(uid).pw_name
     except KeyError:
@@ -35,17 +35,17 @@ def user_name(uid: int) -> str:
 
 
 def peer_user(peer: Address, local: Address) -> int | None:
-    """Returns the ID of the user whose socket at ``peer`` is connected to ``local``.
+    """Returns the UID of the local user who opened the TCP connection from ``peer`` to ``local``.
 
-    Returns ``None`` if no process has such a socket: the client is on another machine, or has already closed it, after
-    which the kernel reports user 0.
+    Returns ``None`` if the client is on another machine or has already closed its socket. (The kernel reports UID 0 for
+    a closed socket.)
     """
     uid, inode = _from_netlink(peer, local) or _from_proc(peer, local) or (0, 0)
     return uid if inode else None
 
 
 def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
-    """Looks up user and inode of one socket, in constant time. Needs the kernel's ``tcp_diag``."""
+    """Looks up a socket's UID and inode in constant time. Requires the kernel's ``tcp_diag`` module."""
     source, target = (ip_address(host).packed for host in (peer[0], local[0]))
     family = socket.AF_INET if len(source) == 4 else socket.AF_INET6
     ports = struct.pack("!HH", peer[1], local[1])
@@ -66,7 +66,7 @@ def _from_netlink(peer: Address, local: Address) -> tuple[int, int] | None:
 
 
 def _from_proc(peer: Address, local: Address) -> tuple[int, int] | None:
-    """Searches the tables of all sockets for user and inode."""
+    """Finds a socket's UID and inode by scanning the socket tables in ``/proc``."""
     for table in ("tcp", "tcp6"):
         endpoints = [_in_table(address, ipv6=table == "tcp6") for address in (peer, local)]
         with contextlib.suppress(OSError), open(f"/proc/self/net/{table}", encoding="ascii") as file:

@@ -14,7 +14,7 @@ _ESCAPED = re.compile(r"[\x01-\x1f\x7f-\x9f'\\]")
 
 
 def quote(argument: str) -> str:
-    """Quotes one argument. One with control characters is written as ``$'…'``."""
+    """Quotes one argument, using ``$'…'`` if it contains control characters."""
     if not _CONTROL.search(argument):
         return shlex.quote(argument)
     return f"$'{_ESCAPED.sub(_escape, argument)}'"
@@ -26,7 +26,7 @@ def quote_path(path: str) -> str:
 
 
 def join(arguments: Iterable[str]) -> str:
-    """Quotes an argument list."""
+    """Joins arguments into a shell command, quoting them where necessary."""
     return " ".join(map(quote, arguments))
 
 
@@ -36,7 +36,10 @@ def command_line(start: LiteralString, *arguments: str | int) -> str:
 
 
 def over_ssh(arguments: Iterable[str], command: str) -> str:
-    """Prefixes a quoted command with ``ssh`` and its arguments. Two shells read it then, so quotes are quoted again."""
+    """Returns the command line ``ssh ARGUMENTS COMMAND``.
+
+    ``command`` must already be shell-quoted. It is quoted again, because both the local and the remote shell parse it.
+    """
     return " ".join((command_line("ssh", *arguments), quote(command) if "'" in command else command))
 
 

@@ -1,7 +1,7 @@
-"""Hides secrets in everything that is shown or stored: screen, journal, log, reports and drafts.
+"""Redacts secrets in everything that is shown or stored: screen, journal, log, reports and drafts.
 
-``redacted_text`` finds them in plain text; the other functions also use the surrounding structure. All run in linear
-time: every pattern is anchored, bounded, or consumes what it has read.
+``redacted_text`` finds secrets in plain text; the other functions also use the surrounding structure. All run in linear
+time: every pattern is anchored, bounded, or consumes the input that it scans.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any
 #: Replaces a secret.
 HIDDEN = "***"
 
-#: Makes a name secret wherever it occurs in it.
+#: A name that contains one of these is secret.
 _SECRET_PART = re.compile(r"pass(?:word|wd|phrase|code)|secret(?!ar)|credential|authori[sz]ation|webhook")
 #: The words of a name: ``DB_PASS``, ``apiKey``, ``APIKey``.
 _WORD_OF_NAME = re.compile(r"[A-Z]?[a-z]++|[A-Z]+(?![a-z])")
@@ -32,13 +32,13 @@ _ORDINARY_WORD = re.compile(
 _PUBLIC_PREFIXES = ("net.", "kernel.", "node.labels.", "engine.labels.")
 #: Options that have a secret-looking name but no secret value.
 _PUBLIC_OPTION = re.compile(r"^--(?:no|with|skip|secret)-(?!key)|-(?:stdin|file|path|dir|timeout|connections)$")
-#: Names that are secret before a colon. Prose has colons too, so ``secret: not found`` does not match.
+#: Names that are secret before a colon. Prose has colons too, so ``secret: not found`` must not match.
 _FIELD_NAME = re.compile(
     r"(?:password|passwd|passphrase|authorization|cookie|apikey|[_.-](?:pass|pwd?|token|secret|key|auth))$"
     r"|(?-i:(?:^|\.)[A-Z0-9_]++|[a-z](?:Pass|Token|Secret|Key))$",
     re.IGNORECASE,
 )
-#: Further names that count as the key of an indented line or of an object literal.
+#: Additional names that are secret when they are the key of an indented line or of an object literal.
 _YAML_KEYS = frozenset({"pass", "pwd", "token", "secret", "key", "psk", "salt", "credentials"})
 #: Short options that take a password, by program. Those of ``_ATTACHED`` take it without a space: ``-psecret``.
 _ATTACHED = re.compile(r"mysql(?:admin|dump|check|import|show|pump|binlog|sh|_upgrade)?|mariadb(?:-[a-z]++)?|7za?")
@@ -64,12 +64,12 @@ _SHORT_OPTIONS = {
 _WHOLE_OPTION = re.compile(r"""-(?:password(?=[\s="']|\Z)|port\b|precision\b)""")
 #: Options of curl that take no value, so that another may follow in the same word: ``-fsu``.
 _CURL_SWITCHES = re.compile(r"-[0-46BGIJLNORSZafgijklnpqsv]++(?=[uUb])")
-#: Programs with harmless options of the same letters. Where one begins a command, the command before it has ended.
+#: Programs whose short options use the same letters but take no password. Such a program starts a new command.
 _OTHER_PROGRAMS = re.compile(
     r"mkdir|cp|ssh|scp|sftp|rsync|nc|netstat|ss|ps|grep|tar|ls|wc|head|cut|sort|test|sh|bash|docker|psql|pg_isready"
 )
 _SEPARATORS = (";", "&", "|", "\n")
-#: Options whose value is no program, although it is often named after one.
+#: Options whose value is not a program, although it is often named after one.
 _NAME_OPTIONS = ("--name", "--network", "--hostname")
 #: Values of docker's ``-p``.
 _PORT_MAPPING = re.compile(r"(?:[\d.]{7,15}:)?[\d-]{1,11}:[\d-]{1,11}(?:/\w{3,4})?|(?:published|target|mode)=[\w=,-]++")
@@ -85,7 +85,7 @@ _BEFORE_ARGUMENT = (
     rf"|(?:redis|valkey)-cli ++(?:{_ARGUMENT}){{0,6}}?(?i:auth) ++"
     rf"|machine ++{_ARGUMENT}login ++{_ARGUMENT}password ++)"
 )
-#: Words that such a match may span.
+#: Maximum number of words that ``_BEFORE_ARGUMENT`` can span.
 _MAX_WORDS_BEFORE = 8
 #: Programs whose ``login`` takes ``-p``, and their commands after which ``login`` is a name and ``-p`` a port.
 _LOGIN_CLIENTS = ("docker", "podman", "nerdctl", "buildah", "skopeo", "helm", "oras", "crane", "az", "cf", "oc")
@@ -101,7 +101,7 @@ _SERVICE_OPTION = re.compile(
 )
 #: Words that follow an option in a sentence: ``--token is required``.
 _PROSE = frozenset({"is", "and", "or", "needs", "requires", "must", "cannot"})
-#: A path to a secret is not one.
+#: The path of a secret file is not itself secret.
 _SECRETS_FOLDER = re.compile(r"/run/secrets/[\w.-]+")
 
 _NAME = re.compile(r"[\w.-]+")
@@ -194,7 +194,7 @@ _MAP_FIELDS = frozenset({"Labels", "Annotations", "Options", "DriverOpts", "Conf
 
 
 def is_secret_name(name: str) -> bool:
-    """Checks whether values of this name are secret."""
+    """Returns whether ``name`` indicates a secret value."""
     if name.startswith(_PUBLIC_PREFIXES):
         return False
     words = map(str.lower, _WORD_OF_NAME.findall(name))
@@ -204,8 +204,11 @@ def is_secret_name(name: str) -> bool:
 
 
 def redacted_text(text: str, *, is_argument: bool = False) -> str:
-    """Replaces secrets by ``***``: values of secret names (``a=b``, ``"a": "b"``, ``--a b``), passwords in addresses,
-    join tokens and private keys. With ``is_argument`` the text is one argument, so a space need not end a value."""
+    """Replaces secrets with ``***``.
+
+    Covers values whose name indicates a secret (``a=b``, ``"a": "b"``, ``--a b``), passwords in URLs, join tokens and
+    private keys. With ``is_argument``, the text is a single argument, so a value may contain spaces.
+    """
     for pattern in _BY_FORMAT:
         text = pattern.sub(rf"\1{HIDDEN}", text)
     if "@" in text:
@@ -215,14 +218,17 @@ def redacted_text(text: str, *, is_argument: bool = False) -> str:
 
 
 def redacted_value(name: str, value: str) -> str:
-    """Redacts the value of a variable, label or option: all of it if the name is secret."""
+    """Redacts the value of a variable, label or option. The entire value is hidden if ``name`` indicates a secret."""
     if value and is_secret_name(name) and not _SECRETS_FOLDER.fullmatch(value):
         return HIDDEN
     return redacted_text(value, is_argument=True)
 
 
 def redacted_argument(word: str) -> str:
-    """Redacts one argument. The value of ``NAME=value`` and ``--option=NAME=value`` reaches to its end."""
+    """Redacts secrets in one command-line argument.
+
+    In ``NAME=value`` and ``--option=NAME=value``, the value extends to the end of the argument.
+    """
     option = _OPTION_WITH_EQUALS.match(word)
     for start in (0, option.end()) if option else (0,):
         name, equals, value = word[start:].partition("=")
@@ -232,8 +238,10 @@ def redacted_argument(word: str) -> str:
 
 
 def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) -> list[str]:
-    """Redacts an argument list, including the word that follows ``--password`` and the like. ``program`` is an
-    entrypoint that they are passed to: it decides which short options take a password."""
+    """Redacts an argument list, including the argument after options such as ``--password``.
+
+    ``program`` is the entrypoint that receives the arguments; it determines which short options take a password.
+    """
     options, result, hide = _Options(), list[str](), False
     for word in (*program, *arguments):
         before = "".join(f"{earlier[-_LOOK_BACK:]} " for earlier in result[-_MAX_WORDS_BEFORE:])
@@ -252,7 +260,7 @@ def redacted_arguments(arguments: Iterable[str], program: Sequence[str] = ()) ->
 
 
 def redacted_body(body: Any, field: str = "") -> Any:
-    """Redacts Engine API JSON; ``field`` is the key that holds ``body``."""
+    """Redacts Engine API JSON. ``field`` is the key of ``body`` in its parent object."""
     if isinstance(body, Mapping):
         return {key: _redacted_member(body, key, field) for key in body}
     if field in _SECRET_FIELDS and body:
@@ -292,7 +300,10 @@ def _hidden(text: str, spans: Iterable[tuple[int, int]]) -> str:
 
 
 class _Options:
-    """Knows which options take a secret, given the programs that a command has named so far."""
+    """Tracks which options take a password while a command line is scanned word by word.
+
+    This depends on the program: ``-a``, for example, takes a password after ``redis-cli``.
+    """
 
     def __init__(self) -> None:
         self._short: set[str] = set()
@@ -315,7 +326,7 @@ class _Options:
         self._may_log_in = program in _LOGIN_CLIENTS or (self._may_log_in and word not in _OTHER_COMMANDS)
 
     def attached(self, word: str) -> str:
-        """Returns the option that a word begins with, if a secret is attached to it: ``-psecret``, ``--user=a:b``."""
+        """Returns the option prefix of ``word`` if a secret is attached to it, as in ``-psecret`` or ``--user=a:b``."""
         if _WHOLE_OPTION.match(word):
             return ""
         alone = self._without_switches(word)
@@ -336,7 +347,7 @@ class _Options:
 
 
 def _positional_spans(text: str) -> Iterator[tuple[int, int]]:
-    """Yields the spans of passwords that are recognised by the preceding words."""
+    """Yields the (start, end) offsets of passwords that follow a keyword, as in SQL's ``IDENTIFIED BY 'password'``."""
     position = 0
     while before := _BEFORE_SECRET.search(text, position):
         start, end = _value_at(text, before.end())
@@ -346,7 +357,7 @@ def _positional_spans(text: str) -> Iterator[tuple[int, int]]:
 
 
 def _service_options(text: str) -> Iterator[int]:
-    """Yields where the options of ``service create`` begin. Those after the image are the container's."""
+    """Yields the offset in ``text`` of each option of a ``docker service create`` command, up to the image name."""
     position = 0
     while command := _SERVICE_CREATE.search(text, position):
         position = command.end()
@@ -356,7 +367,7 @@ def _service_options(text: str) -> Iterator[int]:
 
 
 def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
-    """Yields start and end of the values of secret names."""
+    """Yields the (start, end) offsets of each value whose name indicates a secret."""
     options, position, of_service = _Options(), 0, set(_service_options(text))
     first_word = _BARE_START.match(text) if is_argument else None
     while name := _NAME.search(text, position):
@@ -373,7 +384,7 @@ def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
 
 
 def _value_of(name: re.Match[str], options: _Options, starts_argument: bool) -> tuple[int, int]:
-    """Returns the span of the secret that a name introduces; an empty one if there is none."""
+    """Returns the span of the secret value that follows ``name``; an empty span if there is none."""
     text, word, (start, end) = name.string, name[0], name.span()
     option = options.attached(text[start : end + 2]) if word[0] == "-" else ""
     if option and not (option == word and _SPACE.match(text, end)):
@@ -388,7 +399,7 @@ def _value_of(name: re.Match[str], options: _Options, starts_argument: bool) -> 
 
 
 def _named_value(name: re.Match[str], starts_argument: bool) -> tuple[int, int] | None:
-    """Returns the span of the value that a secret name is given in a shell, a header or a configuration file."""
+    """Returns the span of the value assigned to ``name`` in shell, header or configuration file syntax."""
     text, word, (start, end) = name.string, name[0], name.span()
     if _KEY_ATTRIBUTE.match(text, start):
         return None
@@ -442,7 +453,10 @@ def _indented_lines(text: str, start: int, indent: str) -> tuple[int, int]:
 
 
 def _assigned_value(text: str, name: int, start: int, starts_argument: bool) -> tuple[int, int]:
-    """Returns the span of the value at ``start``, considering the argument that contains the name at ``name``."""
+    """Returns the (start, end) offsets of the value in a ``NAME=value`` assignment, respecting surrounding quotes.
+
+    ``name`` and ``start`` are the offsets in ``text`` at which the name and the value begin.
+    """
     if text[start : start + 1] in "'\"":
         return _value_at(text, start)
     if text.endswith(("'", '"'), 0, name):  # 'NAME=a b': the quote before the name ends the value
@@ -469,7 +483,10 @@ def _value_at(text: str, start: int) -> tuple[int, int]:
 
 
 def _without_login(word: re.Match[str]) -> str:
-    """Hides the passwords in a word with ``@``. They may contain ``/`` and ``@``, so the last ``@`` ends them."""
+    """Redacts the password in a URL or other word of the form ``user:password@host``.
+
+    A password may itself contain ``/`` and ``@``, so it extends to the last ``@``.
+    """
     parts = word[0].split("://")
     for index, part in enumerate(parts[1:], 1):
         login, at, host = part.partition("@sha256:")[0].rpartition("@")

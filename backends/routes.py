@@ -1,7 +1,7 @@
-"""Interfaces and routes of all reachable nodes, read when a form needs them and cached for a minute.
+"""Interfaces and routes of all reachable nodes, fetched when a form needs them and cached for a minute.
 
-The local machine is read from ``/proc``; each other node runs one command over its existing connection. Nodes that
-cannot be queried are listed with the reason.
+Local routes are read from ``/proc``; each other node runs one command over its existing connection. Nodes that cannot
+be queried are listed with the reason.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from backends.change.network.subnets import SubnetRoute
 from backends.errors import BackendError
 from backends.local_machine import why_not_local
 from backends.model import Link, LinkState, Node, Snapshot
-from backends.own_container import Part
+from backends.own_container import HostResource
 from backends.routes_text import COMMAND, FILES, HostInterface, RouteTable, parse_routes, sections
 
 _log = logging.getLogger(__name__)
@@ -35,28 +35,27 @@ class NodeRoutes:
     """Interfaces and routes of one node."""
 
     node_id: str
-    """Empty on a plain engine."""
+    """Node ID; empty on a standalone engine."""
     node: str
     """Host name."""
     routes: tuple[SubnetRoute, ...] = ()
     interfaces: tuple[HostInterface, ...] = ()
     default_interface: str = ""
-    """Interface of its default route."""
+    """Interface used by the default route."""
 
 
 @dataclass(frozen=True, slots=True)
 class KnownRoutes:
-    """Routes found so far, and the nodes that were not checked."""
+    """IP routes collected from the swarm's nodes, and the nodes that could not be queried."""
 
     machines: tuple[NodeRoutes, ...] = ()
     missing: tuple[tuple[str, str], ...] = ()
-    """(host name, short reason), sorted by name."""
+    """(host name, short reason) for each unchecked node, sorted by name."""
     at: float | None = None
     """Time of the last query in seconds since the epoch; ``None`` if there was none."""
 
     @property
     def routes(self) -> tuple[SubnetRoute, ...]:
-        """Routes of all machines."""
         return tuple(route for machine in self.machines for route in machine.routes)
 
     def machine(self, node_id: str) -> NodeRoutes | None:
@@ -64,14 +63,17 @@ class KnownRoutes:
 
 
 class RouteSource(Protocol):
-    """Source of routes."""
+    """Provides the nodes' routing tables."""
 
     @property
     def cached(self) -> KnownRoutes:
         """Routes from the last query."""
 
     async def fetch(self, *, force: bool = False) -> KnownRoutes:
-        """Queries all nodes if the cache is older than a minute or ``force`` is set. Never raises ``BackendError``."""
+        """Returns the nodes' IP routes, fetching them again if the cache is older than a minute or ``force`` is set.
+
+        Never raises ``BackendError``.
+        """
 
 
 def machine_of(node_id: str, node: str, table: RouteTable) -> NodeRoutes:
@@ -81,11 +83,14 @@ def machine_of(node_id: str, node: str, table: RouteTable) -> NodeRoutes:
 
 
 def read_local(root: Path = Path("/")) -> RouteTable:
-    """Reads the local routes, as seen from our own network namespace."""
+    """Reads the routes of this process's network namespace."""
     files = {name: _text(root / "proc/net" / name) for name in FILES}
     rows = []
     for path in sorted((root / "sys/class/net").glob("*")):
-        rows += [f"/sys/class/net/{path.name}/{what}:{_text(path / what).strip()}" for what in ("mtu", "operstate")]
+        rows += [
+            f"/sys/class/net/{path.name}/{attribute}:{_text(path / attribute).strip()}"
+            for attribute in ("mtu", "operstate")
+        ]
     return parse_routes({**files, "net": "\n".join(rows)})
 
 
@@ -97,7 +102,7 @@ def _text(path: Path) -> str:
 
 
 class RouteCache:
-    """Routes of one session's cluster."""
+    """Fetches and caches the routes of a cluster's nodes."""
 
     def __init__(
         self,
@@ -151,24 +156,24 @@ class RouteCache:
         if node.id == snapshot.node_id and not (nodes is not None and nodes.over_ssh):
             return await self._query_local(node.id, node.name)
         if nodes is None:
-            return "not asked: other nodes are left alone"
+            return "not checked: SSH is off"
         if node.state == "down":
-            return "down, not asked"
+            return "down, skipped"
         why = _skip_reason(snapshot.links.get(node.id), snapshot.links)
         return why or await self._query_over_ssh(node.id, node.name)
 
     async def _query_over_ssh(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Queries a host over SSH. An empty ID is a standalone engine that is itself reached over SSH."""
+        """Fetches a host's routes over SSH. An empty ``node_id`` means a standalone engine that is reached over SSH."""
         nodes = self._cluster.nodes
         if nodes is None:
-            return "not asked: other nodes are left alone"
+            return "not checked: SSH is off"
         try:
             async with asyncio.timeout(self._limit):
                 done = await nodes.run(node_id, COMMAND, limit=self._limit)
         except TimeoutError:
-            return "no answer yet"
+            return "no response yet"
         except BackendError as error:
-            _log.debug("the routes of %s: %s", name, error)
+            _log.debug("routes of %s: %s", name, error)
             return _short(str(error), name)
         table = parse_routes(sections(done.stdout.decode("ascii", "replace")))
         if not table.interfaces and not table.routes:
@@ -176,10 +181,12 @@ class RouteCache:
         return machine_of(node_id, name, table)
 
     async def _query_local(self, node_id: str, name: str) -> NodeRoutes | str:
-        """Reads the local routes if the engine runs here; a forwarded socket belongs to another machine."""
-        why = why_not_local(self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), Part.NETWORK)
+        """Reads the local routes if the engine runs on this machine rather than behind a forwarded socket."""
+        why = why_not_local(
+            self._cluster.engine.endpoint, self._cluster.snapshot.engine, self._host(), HostResource.NETWORK
+        )
         if why:
-            return f"not asked: {why}"
+            return f"not checked: {why}"
         return machine_of(node_id, name, await asyncio.to_thread(self._read_local))
 
 
@@ -187,10 +194,10 @@ def _skip_reason(link: Link | None, links: Mapping[str, Link]) -> str:
     """Returns why a node cannot be queried, if that is already known."""
     if link is None or link.state in (LinkState.LIVE, LinkState.CONNECTING):
         return ""
-    return _short(link.problem, "") or "not reached"
+    return _short(link.problem, "") or "unreachable"
 
 
 def _short(text: str, name: str) -> str:
-    """Shortens an error message for the end of a row: ``not checked: host key changed``."""
+    """Turns an error message about node ``name`` into a short note such as ``not checked: host key changed``."""
     reason = text.removeprefix(f"{name}: ").strip().rstrip(".")
-    return f"not asked: {reason[:1].lower()}{reason[1:]}" if reason else ""
+    return f"not checked: {reason[:1].lower()}{reason[1:]}" if reason else ""

@@ -26,9 +26,9 @@ class HostInterface:
 
     name: str
     addresses: tuple[str, ...] = ()
-    """In CIDR form: ``10.20.0.11/16``; link-local ones are left out."""
+    """Addresses in CIDR form, e.g. ``10.20.0.11/16``, excluding link-local addresses."""
     mtu: int = 0
-    """Bytes; 0 is unknown."""
+    """In bytes; 0 if unknown."""
     up: bool = True
 
 
@@ -53,7 +53,7 @@ class RouteTable:
 
 
 def sections(text: str) -> dict[str, str]:
-    """Splits the output of :data:`COMMAND` into its named sections."""
+    """Splits the output of the shell command ``COMMAND`` at its ``== name`` lines; returns the text by name."""
     by_name: dict[str, list[str]] = {}
     rows: list[str] = []
     for row in text.splitlines():
@@ -65,7 +65,10 @@ def sections(text: str) -> dict[str, str]:
 
 
 def parse_routes(files: Mapping[str, str]) -> RouteTable:
-    """Parses all sections; a missing or malformed one counts as empty."""
+    """Parses a host's routes and interfaces from the contents of its ``/proc/net`` files, keyed by file name.
+
+    The key ``net`` holds the interface attributes from ``/sys``. A missing or malformed file counts as empty.
+    """
     ipv4, default_interface = _routes4(files.get("route", ""))
     ipv6 = _routes6(files.get("ipv6_route", ""))
     routes = tuple(dict.fromkeys([*ipv4, *ipv6]))
@@ -93,7 +96,7 @@ def _routes4(text: str) -> tuple[list[RouteLine], str]:
 
 
 def _byte_order(masks: Iterable[str]) -> str:
-    """Guesses the kernel's byte order: netmasks are contiguous only in the right one."""
+    """Infers the kernel's byte order from the netmasks, whose bits are contiguous only in the correct order."""
     for mask in masks:
         try:
             number = int(mask, 16)
@@ -144,8 +147,8 @@ def _interfaces(files: Mapping[str, str], routes: Sequence[RouteLine]) -> tuple[
             if not six.is_link_local:
                 addresses.setdefault(row[5], []).append(f"{six}/{length}")
     attributes: dict[str, dict[str, str]] = {}
-    for name, what, value in _NET.findall(files.get("net", "")):
-        attributes.setdefault(name, {})[what] = value
+    for name, attribute, value in _NET.findall(files.get("net", "")):
+        attributes.setdefault(name, {})[attribute] = value
     names = dict.fromkeys([*attributes, *addresses, *(r.interface for r in routes)])
     return tuple(
         HostInterface(

@@ -1,4 +1,4 @@
-"""The swarm including the engines of its other nodes, connected over SSH when the screen first needs them.
+"""A cluster that connects to the other nodes' engines over SSH as soon as the UI needs their data.
 
 All SSH code is behind ``backends.machines``, which is not imported until a node is needed.
 """
@@ -18,7 +18,7 @@ from backends.contexts import EndpointSpec
 from backends.errors import BackendError, Unreachable
 from backends.local_machine import LocalMachine, connect_local, open_local_shell, run_local, why_not_local
 from backends.model import Changes, Key, Kind, LinkState, Node
-from backends.own_container import Part
+from backends.own_container import HostResource
 from backends.transport.base import transport_for
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from backends.joining.over_ssh import SshHostConnector
     from backends.machines import Machines
     from backends.ssh.questions import Question, Questions
-    from backends.ssh.report import Reach
+    from backends.ssh.report import NodeAccessStatus
     from backends.ssh.target import NodeMapping, SshTarget
     from backends.transport.pipe import TcpPipe
 
@@ -42,7 +42,7 @@ REACH_DEBOUNCE = 0.05
 
 
 class SwarmCluster(EngineCluster):
-    """Cluster whose other nodes are reached over SSH. It also implements ``Nodes``."""
+    """Cluster that reaches the swarm's other nodes over SSH. It also implements the ``Nodes`` protocol."""
 
     def __init__(
         self,
@@ -53,8 +53,10 @@ class SwarmCluster(EngineCluster):
         interest: Interest = FIRST_INTEREST,
         reach: bool = True,
     ) -> None:
-        """``machines`` imports SSH when it is first needed; ``engine_for`` creates the client on a node's transport.
-        Without ``reach`` the other nodes are ignored."""
+        """``machines`` is a factory that imports the SSH code on first use.
+
+        ``engine_for`` creates the client for a node's transport. If ``reach`` is false, the other nodes are ignored.
+        """
         super().__init__(engine, interest=interest)
         self._machines_of, self._engine_for, self._reach = machines, engine_for, reach
         self._machines_instance: Machines | None = None
@@ -67,32 +69,31 @@ class SwarmCluster(EngineCluster):
 
     @property
     def _machines(self) -> Machines:
-        """SSH machines, created on first use."""
         if self._machines_instance is None:
             self._machines_instance = self._machines_of()
             self._machines_instance.on_change = self._reach_changed
         return self._machines_instance
 
     def init_ssh(self) -> None:
-        """Sets up SSH immediately, so that prompts are shown when the primary engine is reached over SSH."""
+        """Loads the SSH code now rather than on first use, so that an ``ssh://`` endpoint can show login prompts."""
         _ = self._machines
 
     # -- interface for the screen -----------------------------------------------------------------------
 
     @property
     def nodes(self) -> SwarmCluster | None:
-        """Machines of the swarm; ``None`` if they are ignored."""
+        """The interface for SSH access to the nodes, which is this object itself; ``None`` if SSH is turned off."""
         return self if self._reach else None
 
     @property
     def over_ssh(self) -> bool:
-        return self._machines_instance is not None and self._machines_instance.first_login() is not None
+        return self._machines_instance is not None and self._machines_instance.primary_target() is not None
 
     @property
     def local(self) -> bool:
         return not self.over_ssh and not self._why_not_local()
 
-    def _why_not_local(self, needs: Part = Part.PROCESSES) -> str:
+    def _why_not_local(self, needs: HostResource = HostResource.PROCESSES) -> str:
         return why_not_local(self.engine.endpoint, self.snapshot.engine, gethostname(), needs)
 
     @property
@@ -102,30 +103,34 @@ class SwarmCluster(EngineCluster):
     def map(self, mappings: Mapping[str, NodeMapping]) -> None:
         self._machines.resolver.mappings = mappings
 
-    async def test(self, node_id: str, mapping: NodeMapping) -> Reach:
+    async def test(self, node_id: str, mapping: NodeMapping) -> NodeAccessStatus:
         node = self.snapshot.nodes.get(node_id)
         if node is None:
-            raise Unreachable("This node is not in the swarm any more.")
+            raise Unreachable("This node is no longer in the swarm.")
         return await self._machines.test(node, mapping)
 
-    def reach(self, node_id: str) -> Reach | None:
+    def reach(self, node_id: str) -> NodeAccessStatus | None:
         return self._machines_instance.reach(node_id) if self._machines_instance is not None else None
 
     def watch(self, interest: Interest) -> None:
-        """Sets the data that the screen needs. The first request for per-node data connects all nodes."""
+        """Declares which data the UI needs. The first request for per-node data, such as volumes, connects to all
+        nodes.
+        """
         super().watch(interest)
         if self._reach and not self._connect_all and (interest.load or interest.traffic or interest.kinds & PER_NODE):
             self._connect_all = True
             self._sync_nodes()
 
     def retry(self) -> None:
-        """Tries lost connections now; refused ones stay refused."""
+        """Retries lost connections immediately, except those whose login was refused."""
         if self._machines_instance is not None:
             self._machines_instance.pool.wake()
         super().retry()
 
     async def try_again(self, node_id: str) -> None:
-        """Allows new attempts at the user's request: reloads the SSH configuration and forgets refused logins."""
+        """Reconnects to a node at the user's request, after reloading the SSH configuration and clearing refused
+        logins.
+        """
         node = self.snapshot.nodes.get(node_id)
         if node is None or node_id == self.snapshot.node_id:
             return
@@ -166,7 +171,7 @@ class SwarmCluster(EngineCluster):
         return await self._machines.run(await self._target(node_id), command, limit)
 
     async def connect(self, node_id: str, host: str, port: int) -> TcpPipe:
-        if node_id == self.snapshot.node_id and not self.over_ssh and not self._why_not_local(Part.NETWORK):
+        if node_id == self.snapshot.node_id and not self.over_ssh and not self._why_not_local(HostResource.NETWORK):
             return await connect_local(host, port)
         return await self._machines.connect(await self._target(node_id), host, port)
 
@@ -184,10 +189,10 @@ class SwarmCluster(EngineCluster):
                     await self._connector.aclose()
                 await self._machines_instance.pool.close()
         except TimeoutError:
-            _log.warning("SSH connections did not end in time")
+            _log.warning("SSH connections did not close in time")
 
     def _reach_changed(self) -> None:
-        """Batches notifications, because hundreds of opening connections each report every step."""
+        """Schedules a debounced notification that an SSH connection's state changed; hundreds may change at once."""
         if self._notify_timer is None:
             self._notify_timer = asyncio.get_running_loop().call_later(REACH_DEBOUNCE, self._notify_reach)
 
@@ -199,7 +204,7 @@ class SwarmCluster(EngineCluster):
         from backends.joining.over_ssh import SshHostConnector
 
         if not self._reach:
-            raise Unreachable("Other machines are not reached from here: SSH is off.")
+            raise Unreachable("Other hosts cannot be reached: SSH is off.")
         if self._connector is None:
             self._connector = SshHostConnector(self, self._machines, self._engine_for, self._machines.sudo)
         return self._connector
@@ -279,7 +284,7 @@ class SwarmCluster(EngineCluster):
                 if self._awaits_prompt(node_id):
                     continue  # the user may take hours; callers cancel if they do not want to wait
                 name = snapshot.nodes[node_id].name
-                raise Unreachable(f"{name} does not answer yet.", hint="t tries again.") from None
+                raise Unreachable(f"{name} has not responded yet.", hint="Press t to retry.") from None
         link = self.snapshot.links.get(node_id)
         if link is not None and link.state is not LinkState.LIVE:
             raise Unreachable(f"{snapshot.nodes[node_id].name}: {link.problem}", hint=link.hint)
@@ -290,19 +295,19 @@ class SwarmCluster(EngineCluster):
         return reach is not None and reach.link is not None and reach.link.phase == "asking"
 
     async def _target(self, node_id: str) -> SshTarget:
-        """Returns the target of a node, preferring the one that its transport uses."""
+        """Returns the SSH destination at which a node is reached, connecting to the node first if necessary."""
         node = self.snapshot.nodes.get(node_id)
         if node_id == self.snapshot.node_id:  # empty on a plain engine
-            login = self._machines.first_login() if self.over_ssh else None
+            login = self._machines.primary_target() if self.over_ssh else None
             if login is None:
                 name = node.name if node is not None else "This engine's machine"
-                if self.engine.endpoint.startswith("unix:") and (lacking := own_container.hint(Part.PROCESSES)):
+                if self.engine.endpoint.startswith("unix:") and (lacking := own_container.hint(HostResource.PROCESSES)):
                     raise Unreachable(lacking)
                 why = self._why_not_local()
-                raise Unreachable(f"{name} is not this machine: {why}.", hint="-H ssh://HOST reaches it as a machine.")
+                raise Unreachable(f"{name} is not this machine: {why}.", hint="Use -H ssh://HOST to access its host.")
             return login
         if node is None:
-            raise Unreachable("This node is not in the swarm any more.")
+            raise Unreachable("This node is no longer in the swarm.")
         if node_id not in self._connected:
             self._connect(node)
         target = self._machines.target(node_id)
@@ -315,7 +320,7 @@ class SwarmCluster(EngineCluster):
                 if target is None:
                     raise
             target = target or self._machines.target(node_id)
-        self.confirm(node_id)
+        self.raise_if_wrong_engine(node_id)
         if target is None:
             raise Unreachable(f"{node.name} is not connected.")
         return target
@@ -347,7 +352,7 @@ def open_swarm(
             instances.append(Machines(questions=questions, mappings=mappings(), sudo=sudo))
         return instances[0]
 
-    transport: Transport = machines().first_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
+    transport: Transport = machines().primary_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
     engine = (first or engine_for)(transport)
     cluster = SwarmCluster(engine, machines=machines, engine_for=engine_for, interest=interest, reach=reach)
     if instances:

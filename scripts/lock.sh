@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes the lock files anew: `scripts/lock.sh PYTHON`. The newest versions that pyproject.toml admits, with their
+# Regenerates the lock files: `scripts/lock.sh PYTHON`. The newest versions that pyproject.toml admits, with their
 # hashes and without the address of any registry; each must have a built package for all that `make run` supports.
 set -eu
 python=$1

@@ -1,4 +1,4 @@
-"""``python -m tui``."""
+"""Entry point for ``python -m tui``."""
 
 from __future__ import annotations
 

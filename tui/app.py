@@ -1,4 +1,4 @@
-"""The Textual application: themes, the connection, and the bridge to the main screen. Contains no Docker logic."""
+"""The Textual application: manages themes and the session, and passes cluster updates to the main screen."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _palette_provider() -> type[Provider]:
 
 
 class DnetApp(App[object], inherit_bindings=False):
-    """Runs one session at a time on one screen."""
+    """The Textual application. It shows one session (a connection to a swarm) at a time on its main screen."""
 
     TITLE = "dnet-tui"
     # ``ctrl+p`` is one of our actions so that it can be remapped; Textual's own binding is moved to an unused key.
@@ -79,7 +79,11 @@ class DnetApp(App[object], inherit_bindings=False):
         problems: Sequence[str] = (),
         takeover: Takeover | None = None,
     ) -> None:
-        """``problems`` are configuration warnings shown at startup. ``takeover`` is set only in a real terminal."""
+        """``problems`` are configuration warnings shown at startup.
+
+        ``takeover`` replaces the startup screen that was drawn before Textual loaded; it is set only in a real
+        terminal.
+        """
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
         self.session = session
@@ -99,7 +103,7 @@ class DnetApp(App[object], inherit_bindings=False):
         self._errors = 0
         self._first_list_reported = False
         self._missed = False
-        """Whether a frame arrived before the screen was mounted."""
+        """Whether a cluster update arrived before the main screen was mounted, and so still has to be drawn."""
         self.main = MainScreen(session, keymap, start)
 
     def get_default_screen(self) -> Screen[None]:
@@ -113,7 +117,7 @@ class DnetApp(App[object], inherit_bindings=False):
         return driver
 
     async def on_event(self, event: Event) -> None:
-        """Queues keys and pastes during the takeover; afterwards delivers them directly to the main screen."""
+        """Routes key and paste events straight to the main screen; during startup, queues them until it is ready."""
         typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
         if isinstance(event, MouseEvent) and self._takeover is not None:
             return  # it would overtake queued keys and hit rows that were not on screen
@@ -125,49 +129,46 @@ class DnetApp(App[object], inherit_bindings=False):
             await super().on_event(event)
 
     def deliver(self, event: Event) -> None:
-        """Forwards a key or paste, bypassing the main screen's widgets: none handles input, and each would add
-        latency.
-        """
+        """Forwards a key or paste to the main screen, bypassing its widgets, which would only add latency."""
         self.app_focus = True
         (self.main if self.screen is self.main else self.focused or self.screen)._forward_event(event)
 
     def gather_frames(self) -> None:
-        """Buffers output so that the next page reaches the terminal only when it is complete."""
+        """Merges the next few repaints into one, so that a newly opened page does not appear half drawn."""
         if isinstance(self._driver, FrameDriver):
             self._driver.batch_frames()
 
     @property
     def behind(self) -> bool:
-        """See ``FrameDriver.behind``."""
         return isinstance(self._driver, FrameDriver) and self._driver.behind
 
     def copy_to_clipboard(self, text: str) -> None:
-        """Copies with OSC 52, which works over SSH, and also wraps it for a detected terminal multiplexer."""
+        """Copies text to the clipboard with the OSC 52 escape sequence, which also works over SSH and through tmux."""
         super().copy_to_clipboard(text)
         through = wrapped(text, os.environ)
         if through and self._driver is not None:
             self._driver.write(through)
 
     def notice(self, text: str) -> None:
-        """Sends a terminal notification."""
-        from tui.terminal.notice import notice
+        """Asks the terminal to show a desktop notification."""
+        from tui.terminal.notice import notification_sequence
 
         if self._driver is not None:
-            self._driver.write(notice(text, os.environ))
+            self._driver.write(notification_sequence(text, os.environ))
 
     async def on_load(self) -> None:
-        """Runs before the screen is created."""
+        """Connects and waits briefly for data, if the screen drawn before Textual loaded already shows that data."""
         if self._takeover is not None:
             await self._takeover.catch_up(self.session.cluster)
 
     async def on_mount(self) -> None:
-        """Starts connecting; the first frame shows the connecting state."""
+        """Shows configuration warnings and starts connecting to the cluster."""
         if self._problems:
-            self.main.toast.show_message("  ".join(self._problems), "warn")
+            self.main.toast.add("  ".join(self._problems), "warn")
         if self._takeover is None or self._takeover.snapshot is None:
             await self._start_session()
         if self._takeover is not None:
-            self.main.start_task(self._take_over(self._takeover), "the start")
+            self.main.start_task(self._take_over(self._takeover), "startup")
         self.set_timer(STARTUP_DELAY, _finish_startup)
 
     async def _take_over(self, takeover: Takeover) -> None:
@@ -189,7 +190,7 @@ class DnetApp(App[object], inherit_bindings=False):
         self.set_timer(STARTUP_DELAY, self._offer_recovery)
         reason = demo_reason(self.session)
         if reason:
-            self.main.toast.show_message(reason, "warn")
+            self.main.toast.add(reason, "warn")
 
     def _offer_recovery(self) -> None:
         from backends.change.run.shutdown import has_records
@@ -200,7 +201,7 @@ class DnetApp(App[object], inherit_bindings=False):
             self.main.start_task(offer_recovery(self.main, explicit=False), "unfinished changes")
 
     def now(self) -> RenderContext:
-        """Returns the current cluster state and everything else that rendering depends on."""
+        """Returns what rendering needs right now: the cluster snapshot, the time and the SSH connection states."""
         session = self.session
         snapshot, nodes = session.cluster.snapshot, session.cluster.nodes
         if self._takeover is not None and self._bridge is None:
@@ -238,13 +239,13 @@ class DnetApp(App[object], inherit_bindings=False):
             self._missed = True
 
     def screen_mounted(self) -> None:
-        """Marks the screen as ready for frames, and delivers any that it missed."""
+        """Called once the main screen is mounted; redraws it if a cluster update arrived before that."""
         if self._missed and self._bridge is not None:
             self._missed = False
             self._bridge.flush(whole=True)
 
     def _report_first_list(self, ctx: RenderContext) -> None:
-        """Reports, once, that the first list is on screen or that there will be none."""
+        """Calls ``session.on_shown`` once, when the first view's data has loaded or the connection has failed."""
         snapshot = ctx.snapshot
         waiting = snapshot.link.state is LinkState.CONNECTING or (
             snapshot.is_manager and not self.main.page.interest.kinds <= snapshot.listed.keys()
@@ -260,7 +261,7 @@ class DnetApp(App[object], inherit_bindings=False):
 
     @property
     def _has_screen(self) -> bool:
-        """Textual dismantles the screen on exit before ``on_unmount`` can stop the updates."""
+        """Whether the main screen is mounted. On exit, Textual unmounts it before ``on_unmount`` stops the updates."""
         return self.is_running and self.main.is_mounted
 
     # Switching sessions
@@ -281,9 +282,8 @@ class DnetApp(App[object], inherit_bindings=False):
         self.run_worker(change(), name="session", group="session", exit_on_error=False)
 
     def use_demo(self, reason: str = "") -> None:
-        """Switches to the built-in demo cluster."""
         if self.session.demo:
-            self.main.hint("this is the demo already")
+            self.main.hint("already in the demo")
             return
         self.use(self.composer.demo(reason))
 
@@ -298,7 +298,6 @@ class DnetApp(App[object], inherit_bindings=False):
         self.main.show_message(f"context {name}")
 
     def use_theme(self, name: str) -> None:
-        """Switches the theme immediately."""
         choice = self.composer.theme(name)
         self.appearance = replace(self.appearance, choice=choice)
         self.ansi_color = choice.ansi
@@ -317,33 +316,33 @@ class DnetApp(App[object], inherit_bindings=False):
             self._bridge.pause()
 
     def resume(self) -> None:
-        """Resumes drawing."""
+        """Resumes drawing after another program has returned the terminal."""
         self.main.input_guard.terminal_returned()
         if self._bridge is not None:
             self._bridge.resume()
 
     def enqueue_key(self, event: Key) -> None:
-        """Queues a key like one from the terminal, after all keys received so far."""
+        """Queues a key event as if it came from the terminal, behind all keys received so far."""
         if self._driver is not None:
             self._driver.send_message(event)
 
     # Exit and errors
 
     def exit(self, result: object = None, return_code: int = 0, message: RenderableType | None = None) -> None:
-        """Exits the program; see ``App.exit``."""
+        """Calls ``exit_callback`` with the return code, then exits the Textual application."""
         if self.exit_callback is not None:
             self.exit_callback(return_code)
         super().exit(result, return_code, message)
 
     async def on_unmount(self) -> None:
-        """Closes the connection; ``aclose`` is guaranteed not to hang."""
+        """Cancels running file copies and closes the connection to the cluster."""
         if self._bridge is not None:
             self._bridge.stop()
         await self.main.cancel_copies()
         await self.session.cluster.aclose()
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
-        """Omits Textual's built-in commands: the palette lists our actions."""
+        """Disables Textual's built-in commands, because the palette lists dnet-tui's actions instead."""
         return ()
 
     def _handle_exception(self, error: Exception) -> None:
@@ -353,7 +352,7 @@ class DnetApp(App[object], inherit_bindings=False):
         exits.
         """
         if isinstance(error, NoScreen) and not self.is_running:
-            _log.debug("a timer fired while the screen was dismantled", exc_info=error)
+            _log.debug("a timer fired during screen teardown", exc_info=error)
             return
         self._errors += 1
         if self.is_headless:
@@ -364,11 +363,11 @@ class DnetApp(App[object], inherit_bindings=False):
             self.crash = error
             self.exit(return_code=1)
             return
-        self.main.report_error("Something in dnet-tui", error)
+        self.main.report_error("An internal operation", error)
 
 
 def _finish_startup() -> None:
-    """Preloads the shell's modules, then freezes the heap so that the garbage collector skips startup objects."""
+    """Preloads the modules for opening a shell, then excludes startup objects from garbage collection."""
     for module in ("tui.screens.shell", "backends.engine.exec"):
         import_module(module)
     gc.freeze()

@@ -1,4 +1,7 @@
-"""The composition root: builds sessions from concrete backends and runs the app. Imported after the first paint."""
+"""The composition root: builds sessions from concrete backends and runs the app.
+
+This module is imported only after the startup screen has been drawn.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from tui.frame.questions import QuestionQueue
 from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
 from tui.start.first_requests import FirstRequests, first_kinds
-from tui.start.opening import Opening
+from tui.start.opening import Startup
 from tui.start.settings import banner_of, choose_theme
 
 if TYPE_CHECKING:
@@ -39,7 +42,10 @@ _MAX_STARTUP_PROBLEMS = 3
 
 
 class Composition:
-    """Builds sessions from the options and the configuration; see ``tui.frame.session.Composer``."""
+    """Creates sessions (connections to a swarm or the demo) from the command-line options and the configuration.
+
+    Implements ``tui.frame.session.SessionFactory``.
+    """
 
     def __init__(self, options: StartOptions, config: Settings) -> None:
         self._options = options
@@ -50,7 +56,7 @@ class Composition:
 
     @functools.cached_property
     def mappings(self) -> NodeMappings:
-        """The configured node mappings and the file that stores them."""
+        """The SSH settings per node (``[nodes.NAME]``) and the configuration file that stores them."""
         from tui.config_nodes import NodeMappings
 
         return NodeMappings(Path(folders.config_file()), self._config.mappings() if self._config.nodes else {})
@@ -64,7 +70,10 @@ class Composition:
         return CommandHistory(None if demo else Path(folders.state(), "history"))
 
     def initial_session(self, responses: FirstRequests | None = None) -> tuple[Session, bool]:
-        """Returns the initial session, and whether to fall back to the demo if no engine responds."""
+        """Returns the initial session, and whether to fall back to the demo if no engine responds.
+
+        ``responses`` holds the API requests that were already sent to the engine while the UI was loading.
+        """
         options = self._options
         if options.demo or options.scene:
             return self.demo(), False
@@ -119,7 +128,7 @@ class Composition:
         )
 
     def theme(self, name: str) -> ColorMode:
-        """Resolves a theme for this terminal."""
+        """Returns the colour mode to use for the theme ``name`` on this terminal."""
         return choose_theme(name, self._config, self._options)
 
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None) -> Session:
@@ -176,21 +185,21 @@ def _failing_cluster(transport: Transport) -> Cluster:
 
 
 def _demo_routes(cluster: Cluster) -> RouteSource:
-    """Called when a form needs the routes, so that building the simulated engine does not delay the first frame."""
+    """Returns the source of the demo nodes' IP routing tables. It is imported lazily to keep startup fast."""
     from backends.fake.demo_routes import DemoRoutes
 
     return DemoRoutes(cluster)
 
 
 def _first_interest(view: str) -> Interest:
-    """Returns the data to fetch until the screen declares what it needs."""
+    """Returns the kinds of Docker objects to fetch at startup for ``view``, until the screen requests its own."""
     from backends.api import Interest
     from backends.model import Kind
 
     return Interest(kinds=frozenset(Kind(kind) for kind in first_kinds(view)))
 
 
-def run(options: StartOptions, opening: Opening) -> int:
+def run(options: StartOptions, opening: Startup) -> int:
     """Composes and runs the application; returns the exit code."""
     from tui.config import SLOW_FPS, keymap_of
 
@@ -198,13 +207,13 @@ def run(options: StartOptions, opening: Opening) -> int:
         from backends.fake.scenario import SCENARIOS
 
         if options.scene not in SCENARIOS:
-            raise UsageError(f"there is no scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
+            raise UsageError(f"unknown scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
     config, problems, skeleton = opening.config, opening.problems, opening.skeleton
     composition = Composition(options, config)
     session, demo_if_none = composition.initial_session(opening.requests)
     log_problem = logfile.start_logging(options)
     if opening.error is not None:
-        _log.error("the first picture failed", exc_info=opening.error)
+        _log.error("the first paint failed", exc_info=opening.error)
 
     from tui.app import Appearance, DnetApp
     from tui.shutdown import install_exit_deadline
@@ -217,8 +226,8 @@ def run(options: StartOptions, opening: Opening) -> int:
         docker_problem := docker_config.load(os.environ, Path(folders.home())).problem
     ):
         warnings.append(docker_problem)
-    warnings[: bool(config.misread)] = filter(None, [config.misread])
-    home_hint = "" if options.demo or options.scene else own_container.hint(own_container.Part.HOME)
+    warnings[: bool(config.readonly_reason)] = filter(None, [config.readonly_reason])
+    home_hint = "" if options.demo or options.scene else own_container.hint(own_container.HostResource.HOME)
     warnings += filter(None, [home_hint, log_problem])
     for problem in warnings:
         _log.warning("configuration: %s", problem)
@@ -245,6 +254,6 @@ def run(options: StartOptions, opening: Opening) -> int:
 
 
 def _startup_warnings(problems: Sequence[str]) -> Sequence[str]:
-    """Truncates the problems to as many as can be read at startup."""
+    """Returns the first few warnings, followed by a count of the remaining ones."""
     rest = len(problems) - _MAX_STARTUP_PROBLEMS
-    return [*problems[:_MAX_STARTUP_PROBLEMS], f"And {rest} more: the log has all."] if rest > 0 else problems
+    return [*problems[:_MAX_STARTUP_PROBLEMS], f"And {rest} more: see the log."] if rest > 0 else problems

@@ -1,8 +1,8 @@
 """Batches cluster changes into frames for the screen, and ticks the clock for age columns.
 
-A change on a quiet screen is shown immediately. Frequent changes are limited to ten frames a second (two over a slow
+A change on an idle screen is shown immediately. Frequent changes are limited to ten frames per second (two over a slow
 link), a sustained flood to half that rate, and an event storm to one frame every two seconds, so that key presses keep
-priority. This module knows nothing about widgets.
+priority. This module does not depend on widgets.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ TICK, SLOWEST_TICK = 1.0, 5.0
 
 
 class Frame(Struct, frozen=True):
-    """A new state to show.
+    """One screen update: the cluster state to render, and what has changed in it.
 
     ``changes`` is the difference from the previous frame; ``None`` means that anything may have changed.
     """
@@ -46,7 +46,7 @@ class Frame(Struct, frozen=True):
 
 
 class Bridge:
-    """Batches the changes of one cluster and delivers frames on the event loop's thread."""
+    """Batches the changes of one cluster into screen updates (frames), delivered on the event loop's thread."""
 
     def __init__(
         self,
@@ -57,9 +57,10 @@ class Bridge:
         get_context: Callable[[], RenderContext],
         interval: float = INTERVAL,
     ) -> None:
-        """``tick`` receives the time and returns whether the screen changed.
+        """Stores the callbacks.
 
-        ``get_context`` builds the current render context.
+        ``deliver`` renders a frame. ``tick`` updates the age columns for the given time and returns whether the screen
+        changed. ``get_context`` builds the current render context.
         """
         self._cluster = cluster
         self._deliver = deliver
@@ -69,11 +70,11 @@ class Bridge:
         self._pending: list[Changes] = []
         self._full_refresh = False
         self._busy_frames = 0
-        """Consecutive frames that held several changes."""
+        """Number of consecutive frames that contained several changes."""
         self._rate = self._flushed = 0.0
         """Recent events per second, and the time of the last frame."""
         self._storm_kinds: frozenset[Kind] = frozenset()
-        """Kinds that have changed in this storm. Any other kind is new or was just opened, and is not delayed."""
+        """Kinds that have changed during the current event storm. Changes to other kinds are not delayed."""
         self._next_allowed = 0.0
         """Earliest time of the next frame: a token bucket of ``BURST`` frames, refilled by one per interval."""
         self._next: asyncio.TimerHandle | None = None
@@ -86,7 +87,7 @@ class Bridge:
         """Frames delivered since the start."""
 
     def start(self) -> None:
-        """Subscribes, and delivers a first frame of the whole state."""
+        """Subscribes to the cluster's changes and delivers an initial full frame."""
         self._unsubscribe = self._cluster.subscribe(self._changed)
         self._schedule_tick()
         self.flush(whole=True)
@@ -106,12 +107,12 @@ class Bridge:
         self._paused = True
 
     def resume(self) -> None:
-        """Resumes with a full frame."""
+        """Resumes screen updates after ``pause``, starting with a full redraw."""
         self._paused = False
         self.flush(whole=True)
 
     def flush(self, *, whole: bool = False) -> None:
-        """Delivers pending changes now; ``whole`` treats everything as changed."""
+        """Delivers the pending cluster changes to the screen now; ``whole`` forces a full redraw."""
         if self._next is not None:
             self._next.cancel()
             self._next = None
@@ -141,8 +142,8 @@ class Bridge:
         started = time.perf_counter()
         self._deliver(Frame(self._get_context(), changes))
         if _log.isEnabledFor(logging.DEBUG):
-            what = "everything" if changes is None else f"{len(changes.keys)} objects, {changes.events} events"
-            _log.debug("frame %d: %s in %.0f ms", self.frames, what, (time.perf_counter() - started) * 1000)
+            changed = "everything" if changes is None else f"{len(changes.keys)} objects, {changes.events} events"
+            _log.debug("frame %d: %s in %.0f ms", self.frames, changed, (time.perf_counter() - started) * 1000)
 
     def _changed(self, changes: Changes) -> None:
         if not changes or (self._full_refresh and self._paused):
@@ -164,7 +165,7 @@ class Bridge:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
 
     def _reset_tick(self) -> None:
-        """Returns to one tick per second, because a row that just changed has an age in seconds."""
+        """Goes back to refreshing the age columns every second, since a row that just changed shows seconds."""
         if self._tick_delay > TICK and self._tick_next is not None:
             self._tick_next.cancel()
             self._tick_delay = TICK
@@ -178,7 +179,6 @@ class Bridge:
 
 
 def merged(parts: list[Changes]) -> Changes:
-    """Merges several changes into one."""
     if len(parts) == 1:
         return parts[0]
     return Changes(

@@ -1,7 +1,7 @@
-"""The command-line entry point: options, help and the first paint. Heavy imports are deferred.
+"""The command-line entry point: parses options, prints help and draws a placeholder screen during startup.
 
 Only the lightest standard library modules are imported at the top, because ``--help`` must respond instantly and the
-skeleton frame must appear before Textual is loaded.
+placeholder must appear before Textual is loaded.
 """
 
 from __future__ import annotations
@@ -13,65 +13,65 @@ import warnings
 from backends import folders
 from tui.frame import tabs
 
-VERSION = "0.9.3"
+VERSION = "0.10.0"
 PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
 
 #: (option, short, value name or empty, help); an empty help hides it.
 Option = tuple[str, str, str, str]
 OPTIONS: tuple[Option, ...] = (
-    ("--host", "-H", "URL", "engine to start on: unix:///path, tcp://host:2376 or ssh://user@host"),
-    ("--context", "-c", "NAME", "docker context to use, as `docker context ls` names it"),
-    ("--demo", "", "", "the built-in demo cluster: a made-up swarm, nothing in it is real"),
-    ("--demo-if-none", "", "", "the demo if no engine answers, and why"),
+    ("--host", "-H", "URL", "engine to connect to: unix:///path, tcp://host:2376 or ssh://user@host"),
+    ("--context", "-c", "NAME", "docker context to use, as listed by `docker context ls`"),
+    ("--demo", "", "", "use the built-in demo cluster: a simulated swarm"),
+    ("--demo-if-none", "", "", "fall back to the demo if no engine responds, and show why"),
     ("--scene", "", "NAME", ""),
     ("--view", "-v", "NAME", "view to start in: " + ", ".join(tabs.names())),
     ("--readonly", "", "", "refuse every change"),
     ("--theme", "", "NAME", "auto, dark, light or ansi (16 colours of the terminal)"),
     ("--ascii", "", "", "draw with ASCII only"),
     ("--no-color", "", "", "no colours, as with NO_COLOR set"),
-    ("--log-file", "", "PATH", "where to log; by default a file in the state folder"),
-    ("--debug", "", "", "log more: requests and frames, with how long each took"),
-    ("--help", "-h", "", "this text"),
-    ("--version", "-V", "", "the version"),
+    ("--log-file", "", "PATH", "log file; defaults to one in the state directory"),
+    ("--debug", "", "", "also log requests and frames, with their durations"),
+    ("--help", "-h", "", "show this help"),
+    ("--version", "-V", "", "show the version"),
 )
 
 THEMES = ("auto", "dark", "light", "ansi")
 
 #: Subcommands, which need no terminal: (name, help). ``tui.headless`` parses the arguments after the name.
 COMMANDS: tuple[tuple[str, str], ...] = (
-    ("exec", "run a command in a container, a task or a service, on all its replicas with --all"),
-    ("ps", "list the containers of all nodes that can be reached"),
+    ("exec", "run a command in a container, task or service; --all runs it on every replica"),
+    ("ps", "list the containers of all reachable nodes"),
     ("nodes", "list nodes, and how each is reached"),
     ("services", "list services with their state"),
     ("tasks", "list tasks with their errors"),
-    ("networks", "list networks of the swarm and of nodes"),
+    ("networks", "list swarm and node-local networks"),
     ("stacks", "list stacks with their state"),
     ("images", "list the images of all nodes, and what uses each"),
     ("volumes", "list the volumes of all nodes, and what uses each"),
     ("configs", "list configs, and the services that use each"),
     ("secrets", "list secrets, and the services that use each"),
-    ("top", "list the busiest containers of all nodes, measured for a second"),
+    ("top", "list the busiest containers of all nodes, sampled for one second"),
     ("stats", "measure CPU, memory, network and disk of containers, tasks or services"),
-    ("flows", "list who talks to whom, and over which network"),
-    ("trace", "find out why A cannot reach B: every hop is tested, with the cause and the mend"),
+    ("flows", "list traffic flows and the networks they use"),
+    ("trace", "find out why A cannot reach B: test every hop, show the cause and the fix"),
     ("capture", "print or save the packets of containers, tasks, services or networks"),
     ("check", "one line and an exit code for monitoring: 0 ok, 1 warning, 2 critical, 3 unknown"),
-    ("doctor", "examine the networking of the whole swarm; exit code 0 healthy, 1 findings, 3 no answer"),
-    ("events", "print the events of all nodes; --follow keeps following"),
+    ("doctor", "diagnose networking across the swarm; exit code 0 healthy, 1 findings, 3 inconclusive"),
+    ("events", "print the events of all nodes; --follow streams new ones"),
     ("plan", "show what a docker command would do and send; change nothing"),
     ("do", "run a docker command that changes something, and wait until it has converged"),
-    ("recover", "list changes that were interrupted half way; finish or undo one"),
+    ("recover", "list interrupted changes; finish or undo one"),
     ("compose", "write a compose file from a running stack; deploying it changes nothing"),
     ("cp", "copy files between this machine and a container on any node"),
     ("forward", "make ports of a container reachable on this machine, until ctrl-c"),
-    ("config", "print the path of the configuration and its mistakes, or a sample"),
-    ("completion", "print the script that completes options and names in bash, zsh or fish"),
+    ("config", "print the configuration's path and errors, or a sample"),
+    ("completion", "print the completion script for bash, zsh or fish"),
     ("man", "print the manual page"),
 )
 NOTES = (
-    "Which engine: --host, --context, DOCKER_HOST (with DOCKER_TLS_VERIFY and DOCKER_CERT_PATH), the current\n"
-    "docker context, the default socket; the first of these that is set.\n"
-    "Inside: ? lists all keys, : takes commands, ctrl+q quits.\n"
+    "Engine selection, in order of priority: --host, --context, DOCKER_HOST (with DOCKER_TLS_VERIFY "
+    "and\nDOCKER_CERT_PATH), the current docker context, the default socket.\nIn the UI: ? lists all keys, : "
+    "enters a command, ctrl+q quits.\n"
 )
 #: Options that subcommands also accept, before or after their name.
 SHARED = frozenset(
@@ -124,7 +124,7 @@ def parse(arguments: list[str]) -> StartOptions:
 def parse_option(options: StartOptions, word: str, rest: list[str], allowed: frozenset[str] = frozenset()) -> str:
     """Parses one option, taking its value from ``rest`` if needed, and returns its long name.
 
-    Raises ``UsageError``, including for an option that is not in a non-empty ``allowed``.
+    Raises ``UsageError`` if the option is invalid, or if ``allowed`` is non-empty and does not contain it.
     """
     long = {option: value for option, _, value, _ in OPTIONS}
     short = {letter: option for option, letter, _, _ in OPTIONS if letter}
@@ -134,14 +134,14 @@ def parse_option(options: StartOptions, word: str, rest: list[str], allowed: fro
         name, argument = short[word[:2]], word[2:].removeprefix("=")
         equals = argument
     if name not in long or (allowed and name not in allowed):
-        what = "option" if word.startswith("-") else "argument" if options.command else "command"
+        category = "option" if word.startswith("-") else "argument" if options.command else "command"
         command = f" {options.command}" if options.command else ""
         near = ""
-        if what == "command":
+        if category == "command":
             from difflib import get_close_matches
 
             near = "".join(f"; did you mean {one}?" for one in get_close_matches(word, [c for c, _ in COMMANDS], 1))
-        raise UsageError(f"there is no {what} {word}{near or f'; dnet-tui{command} --help lists all'}")
+        raise UsageError(f"unknown {category} {word}{near or f'; see dnet-tui{command} --help'}")
     attribute = name.removeprefix("--").replace("-", "_")
     if not long[name]:
         if equals:
@@ -163,13 +163,13 @@ def check(options: StartOptions) -> None:
     if options.help or options.version:
         return
     if options.view and options.view not in tabs.names():
-        raise UsageError(f"there is no view {options.view}; views are {', '.join(tabs.names())}")
+        raise UsageError(f"unknown view {options.view}; views are {', '.join(tabs.names())}")
     if options.theme and options.theme not in THEMES:
-        raise UsageError(f"there is no theme {options.theme}; themes are {', '.join(THEMES)}")
+        raise UsageError(f"unknown theme {options.theme}; themes are {', '.join(THEMES)}")
     if options.host and options.context:
-        raise UsageError("--host and --context both name an engine; give one of them")
+        raise UsageError("--host and --context both select an engine; use only one")
     if (options.demo or options.scene) and (options.host or options.context):
-        raise UsageError("--demo is a cluster of its own; it cannot be combined with --host or --context")
+        raise UsageError("--demo uses its own cluster and cannot be combined with --host or --context")
 
 
 def option_rows(options: tuple[Option, ...], allowed: frozenset[str] = frozenset()) -> str:
@@ -184,24 +184,26 @@ def option_rows(options: tuple[Option, ...], allowed: frozenset[str] = frozenset
 
 
 def shared_rows() -> str:
-    """Formats the options that subcommands share with the main program."""
+    """Formats the ``--help`` rows of the options that subcommands share with the main program."""
     return option_rows(OPTIONS, SHARED)
 
 
 def help_text() -> str:
-    """Text of ``--help``."""
     from tui.text.clean import clean
 
     commands = "\n".join(f"  {name:<24}{_wrapped(text, 26, 78)}" for name, text in COMMANDS)
     return (
         f"dnet-tui  {PURPOSE}\n\n"
         "usage: dnet-tui [options]\n"
-        "       dnet-tui [options] COMMAND ...    without the screen, for scripts; COMMAND --help says more\n\n"
+        "       dnet-tui [options] COMMAND ...    no UI, for scripts; see COMMAND --help\n\n"
         + option_rows(OPTIONS)
         + "\n\ncommands:\n"
         + commands
         + f"\n\n{NOTES}"
-        + f"Configuration: {clean(folders.abbreviate(folders.config_file()))}; dnet-tui config --sample prints one.\n"
+        + (
+            f"Configuration: {clean(folders.abbreviate(folders.config_file()))}; "
+            "dnet-tui config --sample prints a sample.\n"
+        )
     )
 
 
@@ -227,7 +229,7 @@ def main(arguments: list[str] | None = None) -> int:
     intended = next((word for word in arguments if word in dict(COMMANDS)), "")
     if not sys.stdout:
         return report_failure(
-            intended, arguments, "dnet-tui: the output is closed; > /dev/null drops what it writes", 1
+            intended, arguments, "dnet-tui: stdout is closed; use > /dev/null to discard the output", 1
         )
     try:
         options = parse(arguments)
@@ -240,11 +242,7 @@ def main(arguments: list[str] | None = None) -> int:
             code = headless(options)
             # Killed by a signal, or the pipe was closed.
             interrupted = options.command == "check" and code > 3
-            return (
-                report_failure(options.command, options.args, "dnet-tui: it was interrupted", code)
-                if interrupted
-                else code
-            )
+            return report_failure(options.command, options.args, "dnet-tui: interrupted", code) if interrupted else code
         except Exception as crash:
             return report_crash(options, crash)
     if options.help:
@@ -254,7 +252,7 @@ def main(arguments: list[str] | None = None) -> int:
     if not (os.isatty(0) and os.isatty(1)):
         from backends import own_container
 
-        text = "dnet-tui: input and output must be a terminal; with ssh, ask for one: ssh -t HOST dnet-tui"
+        text = "dnet-tui: input and output must be a terminal; with ssh, use ssh -t HOST dnet-tui"
         text += "; docker run needs -it" if own_container.inside() else ""
         return report_failure(intended, arguments, text, 2)
     if os.environ.get("TERM", "") in ("", "dumb"):
@@ -264,9 +262,10 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _drop_relative_search_paths() -> None:
-    """Prevents child programs (sh, ssh, docker, credential helpers) from being looked up in the current directory.
+    """Removes relative search path entries, so that programs are never looked up in the current directory.
 
-    Other users may be able to write to it. An empty entry also means the current directory.
+    Other users may be able to write to that directory, and so replace sh, ssh, docker or a credential helper. Empty
+    entries are removed too, since they also mean the current directory.
     """
     for name in ("PATH", "LD_LIBRARY_PATH", "PYTHONPATH"):
         if absolute := [entry for entry in os.environ.pop(name, "").split(":") if entry.startswith("/")]:
@@ -290,9 +289,9 @@ def _run(options: StartOptions) -> int:
         from tui.start.first_requests import send_first_requests
 
         responses = send_first_requests(options)
-        from tui.start.opening import Opening
+        from tui.start.opening import Startup
 
-        opening = Opening(options, skeleton, responses)
+        opening = Startup(options, skeleton, responses)
         opening.load()
         from tui.bootstrap import run
 
@@ -319,7 +318,7 @@ def show(text: str) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # otherwise Python retries the flush at exit
         if isinstance(problem, BrokenPipeError):
             return 141  # as if killed by SIGPIPE
-        sys.stderr.write(f"dnet-tui: the output cannot be written: {problem.strerror}\n")
+        sys.stderr.write(f"dnet-tui: cannot write the output: {problem.strerror}\n")
         return 1
     return 0
 
@@ -327,7 +326,8 @@ def show(text: str) -> int:
 def report_failure(command: str, args: list[str], text: str, code: int) -> int:
     """Prints why a command failed and returns the exit code.
 
-    ``check`` is run by monitoring systems, which read the first line of stdout and treat 1 and 2 as results.
+    ``check`` is a special case: monitoring systems read the first line of its stdout and treat exit codes 1 and 2 as
+    check results.
     """
     if command == "check":
         try:
@@ -353,13 +353,12 @@ def report_crash(options: StartOptions, crash: Exception) -> int:
             log.write(redacted_text("".join(traceback.format_exception(crash))))
         where = f"the details are in {path}"
     except OSError as problem:
-        where = f"the details are not written down. {folders.write_error_message(path, problem)}"
+        where = f"the details could not be saved. {folders.write_error_message(path, problem)}"
     message = redacted_text(str(crash)).strip().partition("\n")[0] or type(crash).__name__
     return report_failure(options.command, options.args, f"dnet-tui crashed: {message}; {where}", 1)
 
 
 def log_path() -> str:
-    """Returns the default log file path."""
     return os.path.join(folders.state(), "dnet-tui.log")
 
 

@@ -1,7 +1,8 @@
 """The user's configuration: ``$XDG_CONFIG_HOME/dnet-tui/config.toml``, overridden by ``DNET_TUI_*`` variables.
 
-No error in it prevents startup: an invalid setting is reported and keeps its default. Guards (``readonly``, ``mark``)
-fail closed: if one may have been intended but is not understood, every change is refused.
+Configuration errors never prevent startup: an invalid setting is reported and keeps its default. The safety settings
+(guards) are ``readonly`` and ``mark``, which labels a context as production or staging. They fail closed: if an invalid
+setting may have been meant as one of them, all changes are refused.
 """
 
 from __future__ import annotations
@@ -41,15 +42,15 @@ MARKS: tuple[Mark, ...] = ("", "production", "staging")
 #: Settings that block changes: where each belongs in the file, and other names that users might try.
 GUARDS = {
     "readonly": (
-        "readonly, above all tables or in [contexts.NAME]",
+        "readonly at the top level or in [contexts.NAME]",
         {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
     ),
-    "mark": ("mark, in [contexts.NAME]", {"production", "prod", "staging"}),
+    "mark": ("mark in [contexts.NAME]", {"production", "prod", "staging"}),
 }
 #: Clearer messages for the most common errors, by the TOML parser's message.
 _CAUSES = {
     "Illegal character '\\n'": "A quote is not closed",
-    "Invalid value": "Invalid value; texts stand in quotes, yes and no are true and false",
+    "Invalid value": "Invalid value; strings need quotes, and booleans are true or false",
 }
 #: Unicode categories: spaces, quotes, dashes, zero-width characters.
 _LOOKALIKES = ("Zs", "Pi", "Pf", "Pd", "Cf")
@@ -83,9 +84,9 @@ class NodeSettings:
     host: str = ""
     user: str = ""
     port: int = 0
-    """0 uses the SSH configuration's port, or 22."""
+    """The node's SSH port; 0 means the port from ssh_config, or else 22."""
     jump: str = ""
-    """Comma-separated ``[user@]host[:port]``, as for ``ssh -J``; ``none`` connects directly."""
+    """SSH jump hosts: comma-separated ``[user@]host[:port]``, as for ``ssh -J``; ``none`` connects directly."""
     key: str = ""
     """Path of the private key, ``~`` allowed. If set, no other key is tried."""
     socket: str = ""
@@ -95,10 +96,10 @@ class NodeSettings:
 
 
 class AlarmSettings(Struct, frozen=True, kw_only=True):
-    """Settings of alarms."""
+    """The ``[alarms]`` table of the configuration file."""
 
     command: tuple[str, ...] = ()
-    """The program to notify of alarms, and its arguments."""
+    """The program to run when an alarm fires, and its arguments."""
     rules: tuple[Rule, ...] = RULES
 
 
@@ -112,33 +113,38 @@ class Settings:
     mouse: bool = True
     readonly: bool = False
     slow_link: bool = False
-    """Applies ``SLOW_FPS`` and ``SLOW_RATE``. The speed of the terminal's link cannot be detected."""
+    """Limits the frame rate to ``SLOW_FPS`` and terminal output to ``SLOW_RATE``.
+
+    This is a setting because the speed of the connection to the terminal cannot be detected.
+    """
     fps: int = 10
     keymap: str = "k9s"
-    """Name of a preset."""
+    """Name of the preset of key bindings, such as ``k9s``."""
     keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Keys as written, by action id or family."""
+    """The user's key bindings from ``[keys]``, by action ID or ID prefix."""
     ssh: bool = True
     """Whether to connect to the other nodes' engines over SSH."""
     ssh_sudo: bool = False
-    """Whether ``sudo -n docker`` may be tried on nodes whose user may not open the engine's socket."""
+    """Whether to try ``sudo -n docker`` on nodes where the SSH user has no access to the engine's socket."""
     tools_image: str = ""
     """The image that provides the tools for a debug shell; empty uses the node's own programs."""
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
     nodes: Mapping[str, NodeSettings] = field(default_factory=dict)
-    """Settings by node hostname or ID."""
+    """SSH settings by node hostname or ID."""
     aliases: Mapping[str, str] = field(default_factory=dict)
-    """Aliases for ``:``, each with the command line that it expands to."""
+    """User-defined aliases for the ``:`` prompt, each mapped to the command that it expands to."""
     columns: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Custom columns, by list."""
+    """The user's choice of columns for each list view, such as ``services``."""
     commands: Mapping[str, CustomCommand] = field(default_factory=dict)
     """Custom commands, by name."""
     alarms: AlarmSettings = field(default_factory=AlarmSettings)
-    misread: str = ""
-    """Why every change is refused: a setting that may be a guard was not understood."""
+    readonly_reason: str = ""
+    """Error message for an invalid setting that may be a mistyped ``readonly`` or ``mark``. If set, all changes are
+    refused.
+    """
 
     def mappings(self) -> dict[str, NodeMapping]:
-        """Returns the node mappings by hostname, ID or pattern."""
+        """Returns the SSH settings of the ``[nodes.NAME]`` tables, by node hostname, ID or name pattern."""
         from backends.ssh.target import NodeMapping
 
         return {
@@ -155,15 +161,16 @@ class Settings:
         }
 
     def effective_readonly(self, requested: bool) -> bool | str:
-        """Returns whether every change is refused, by ``requested`` or the configuration, or the ``misread``
-        message.
+        """Returns whether read-only mode is on, through ``--readonly`` (``requested``) or the configuration.
+
+        If an invalid setting forces read-only mode, returns its error message instead of ``True``.
         """
-        return self.misread or requested or self.readonly
+        return self.readonly_reason or requested or self.readonly
 
     def marks(self, spec: EndpointSpec) -> ContextSettings:
-        """Finds an engine's settings by its context name and its address.
+        """Returns the merged ``[contexts.NAME]`` settings that match an engine's context name or address.
 
-        ``default`` applies to engines that are used without a context and have no entry of their own.
+        ``[contexts.default]`` applies to engines that are used without a context and have no entry of their own.
         """
         names = [name for name in self.contexts if name.casefold() == spec.context.casefold()]
         names = [spec.context] if spec.context in names else names
@@ -181,24 +188,27 @@ class Settings:
 
 
 class SettingsProblem(Struct, frozen=True):
-    """An error in the settings; the default was used instead."""
+    """An invalid setting in the configuration file or the environment; its default is used instead."""
 
     where: str
-    """``~/.config/dnet-tui/config.toml, line 3: contexts.prod-eu.mark``, or the variable's name."""
+    """Location of the setting: ``~/.config/dnet-tui/config.toml, line 3: contexts.prod-eu.mark``, or the name of an
+    environment variable.
+    """
     text: str
     """The message, including how to fix it."""
     guard: bool = False
-    """Whether a guard may have been intended, in which case changes are refused."""
+    """True if the setting may be a mistyped ``readonly`` or ``mark``, in which case all changes are refused."""
 
     def __str__(self) -> str:
         return f"{self.where}: {self.text}"
 
 
 def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
-    """Loads the user's configuration.
+    """Loads the user's configuration and returns it with the problems found.
 
-    A marked context that does not exist is assumed to belong to another machine. It counts as a typo if its name
-    differs from a local context only by swapped letters or punctuation, or is close to ``default``.
+    A ``[contexts.NAME]`` table that sets ``mark`` or ``readonly`` may name a docker context that does not exist here.
+    That is allowed, since the file may be shared between machines. But if the name looks like a typo of an existing
+    context (swapped letters, other punctuation, or close to ``default``), read-only mode is forced.
     """
     from backends.contexts import list_contexts
 
@@ -214,7 +224,9 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
             where = f"{folders.abbreviate(folders.config_file())}: contexts.{name}"
             problem = SettingsProblem(where, f"There is no such docker context. Did you mean {near}?", True)
             problems = (*problems, problem)
-            config = replace(config, misread=config.misread or f"Changes are refused because of {problem}")
+            config = replace(
+                config, readonly_reason=config.readonly_reason or f"Changes are refused because of {problem}"
+            )
     return config, problems
 
 
@@ -227,27 +239,27 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
         table = tomllib.loads(text)
     except (FileNotFoundError, NotADirectoryError):
         if broken := next((one for one in (path, *path.parents) if one.is_symlink() and not one.exists()), None):
-            text = f"It is a link to a {'file' if broken == path else 'folder'} that does not exist."
+            text = f"Symlink to a {'file' if broken == path else 'directory'} that does not exist."
             problems.append(SettingsProblem(folders.abbreviate(str(broken)), text, True))
         elif environ.get("DNET_TUI_CONFIG"):
-            problems.append(SettingsProblem("DNET_TUI_CONFIG", f"There is no file {path}.", True))
+            problems.append(SettingsProblem("DNET_TUI_CONFIG", f"File {path} does not exist.", True))
         elif path.parent.is_file():
-            text = "It is a file; it has to be a folder with config.toml in it."
+            text = "This is a file, but it must be a directory that contains config.toml."
             problems.append(SettingsProblem(folders.abbreviate(str(path.parent)), text, True))
     except OSError as error:
         problems.append(
-            SettingsProblem(folders.abbreviate(str(path)), f"It cannot be read: {error.strerror or error}.", True)
+            SettingsProblem(folders.abbreviate(str(path)), f"Cannot be read: {error.strerror or error}.", True)
         )
     except UnicodeDecodeError as error:
         line = error.object.count(b"\n", 0, error.start) + 1
-        problems.append(SettingsProblem(_format_position(path, line), "It is not UTF-8; save it as UTF-8.", True))
+        problems.append(SettingsProblem(_format_position(path, line), "Invalid UTF-8; save the file as UTF-8.", True))
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         match = re.fullmatch(r"(.*?) \(at (?:line (\d+), column \d+|end of document)\)", str(error), re.DOTALL)
         line = int(match[2] or text.count("\n") + 1) if match else 0
         cause = _CAUSES.get(match[1], match[1]) if match else str(error)
         cause += _lookalike_note(text.split("\n")[line - 1] if line else "")
         problems.append(
-            SettingsProblem(_format_position(path, line), f"It is not TOML: {cause}. The whole file is ignored.", True)
+            SettingsProblem(_format_position(path, line), f"Invalid TOML: {cause}. The whole file is ignored.", True)
         )
     reader = _SettingsReader()
     config = reader.config(table)
@@ -256,7 +268,8 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
         problems.append(SettingsProblem(where, fault.text, fault.guard))
     config = _with_environment(config, environ, problems)
     misread = next((problem for problem in problems if problem.guard), None)
-    return replace(config, misread=f"Changes are refused because of {misread}" if misread else ""), tuple(problems)
+    reason = f"Changes are refused because of {misread}" if misread else ""
+    return replace(config, readonly_reason=reason), tuple(problems)
 
 
 def read_text(path: Path) -> str:
@@ -281,16 +294,14 @@ def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
 
 
 def is_address(name: str) -> bool:
-    """Checks whether a ``contexts`` entry is an engine address; docker context names cannot contain these
-    characters.
-    """
+    """Returns whether a ``contexts`` key is an engine address rather than a docker context name."""
     return ":" in name or "/" in name
 
 
 def _lookalike_note(row: str) -> str:
-    """Returns a note about a Unicode space or quote that only looks like the ASCII one, as pasted from web pages."""
+    """Returns a note if ``row`` contains a Unicode lookalike of a space or quote, as often pasted from web pages."""
     odd = next((char for char in row if not char.isascii() and unicodedata.category(char) in _LOOKALIKES), "")
-    return f" (there is a {unicodedata.name(odd, 'strange character').lower()} in it)" if odd else ""
+    return f" (the line contains a {unicodedata.name(odd, 'non-ASCII character').lower()})" if odd else ""
 
 
 def _format_position(path: Path, line: int) -> str:
@@ -315,12 +326,15 @@ def _line_of(text: str, at: _SettingPath) -> int:
 
 
 def _guard(name: str, value: Any) -> str:
-    """Returns the guard that an unknown setting, or one nested in it, may have been meant as; empty if none."""
-    word = _letters(name)
-    if "readonly" in word or (isinstance(value, str) and "readonly" in _letters(value)):
+    """Returns the safety setting (``readonly`` or ``mark``) that an unknown setting may be a typo of; empty if none.
+
+    Nested settings are checked too.
+    """
+    letters = _letters(name)
+    if "readonly" in letters or (isinstance(value, str) and "readonly" in _letters(value)):
         return "readonly"
     for guard, (_, others) in GUARDS.items():
-        if _is_typo(word, guard) or (word in others and not isinstance(value, dict)):
+        if _is_typo(letters, guard) or (letters in others and not isinstance(value, dict)):
             return guard
     if isinstance(value, str):
         return "mark" if value.casefold() in GUARDS["mark"][1] else ""
@@ -334,15 +348,16 @@ def _letters(name: str) -> str:
 
 
 def _misplaced(name: str, value: Any) -> bool:
-    """Checks whether a guard is under ``[keys]``, as TOML assigns everything below a heading to that table.
+    """Returns whether an entry under ``[keys]`` is really the ``readonly`` or ``mark`` setting, in the wrong table.
 
-    ``mark`` is also the name of an action.
+    This is an easy mistake, since TOML assigns everything below a heading to that table. The name ``mark`` alone is not
+    enough, because it is also the name of an action that can be bound to a key.
     """
     return _guard(name, value) == "readonly" or bool(_guard("", value))
 
 
 def _is_typo(word: str, correct: str) -> bool:
-    """Checks for one missing, extra, wrong or misplaced letter. The first letter must match."""
+    """Returns whether two words differ by one missing, extra, wrong or misplaced letter after the first."""
 
     def without_one(text: str) -> set[str]:
         return {text, *(text[:at] + text[at + 1 :] for at in range(len(text)))}
@@ -392,13 +407,13 @@ class _SettingsReader:
 
     def _context(self, table: Mapping[str, Any], at: _SettingPath) -> ContextSettings:
         if not is_address(at[-1]) and not _CONTEXT.fullmatch(at[-1]):
-            raise ValueError("No docker context can have this name.")
+            raise ValueError("Not a valid docker context name.")
         if is_address(at[-1]):
             from backends.contexts import parse_host
             from backends.errors import BadAddress
 
             if _BROKEN_SCHEME.match(at[-1]):
-                raise ValueError("It needs :// behind the scheme.")
+                raise ValueError("The scheme must be followed by ://.")
             try:
                 parse_host(at[-1], "the entry")
             except BadAddress as error:
@@ -415,7 +430,9 @@ class _SettingsReader:
         aliases = {}
         for name, line in _table(value, "[aliases]").items():
             if not _WORD.fullmatch(name) or not isinstance(line, str) or not line.strip() or not line.isprintable():
-                self._add_fault((*at, name), 'It takes a word and its line, such as shop = "services stack=shop".')
+                self._add_fault(
+                    (*at, name), 'Expected a name and a command line, such as shop = "services stack=shop".'
+                )
             else:
                 aliases[name] = line.strip().removeprefix(":")
         return aliases
@@ -428,9 +445,9 @@ class _SettingsReader:
         for name, columns in _table(value, "[columns]").items():
             try:
                 if name not in TABLES:
-                    raise ValueError(f"There is no list {name}.{nearest(name, TABLES)}")
+                    raise ValueError(f"Unknown list {name}.{nearest(name, TABLES)}")
                 if not isinstance(columns, list) or not columns or not all(isinstance(c, str) for c in columns):
-                    raise ValueError('It takes a list of columns, such as ["name 30", "node", "label team"].')
+                    raise ValueError('Expected a list of columns, such as ["name 30", "node", "label team"].')
                 with_columns(TABLES[name], columns)
                 by_list[name] = tuple(columns)
             except ValueError as error:
@@ -441,11 +458,11 @@ class _SettingsReader:
         from tui.actions.custom_commands import CustomCommand
 
         if not _WORD.fullmatch(at[-1]):
-            raise ValueError("Its name is a word at the command line: small letters, digits and dashes.")
+            raise ValueError("A command name may contain only lower-case letters, digits and dashes.")
         readers = {"run": self._arguments, "title": self._text, "key": self._key, "where": self._lists}
         read = self._read(table, at, readers | {"ask": self._bool, "changes": self._bool})
         if not read.get("run"):
-            raise ValueError('It needs run, such as run = ["trivy", "image", "{image}"].')
+            raise ValueError('run is required, such as run = ["trivy", "image", "{image}"].')
         return CustomCommand(name=at[-1], **read)
 
     def _alarms(self, value: Any, at: _SettingPath) -> AlarmSettings:
@@ -453,15 +470,22 @@ class _SettingsReader:
         values = self._read(_table(value, "[alarms]"), at, {"command": self._program, **readers})
         command = values.pop("command", ())
         for name, changes in values.items():
-            if "command" in changes.get("tell", ()) and not command:
-                changes.pop("tell")
-                self._add_fault(
-                    (*at, name, "tell"), 'It needs a program above, in [alarms]: command = ["~/bin/page.sh"].'
-                )
+            setting = "notify" if "notify" in changes else "tell"  # its former name
+            if "tell" in changes and "notify" in changes:
+                self._add_fault((*at, name, "tell"), "Ignored: this is the older name of notify, which is also set.")
+            if "tell" in changes:
+                changes.setdefault("notify", changes.pop("tell"))
+            if "command" in changes.get("notify", ()) and not command:
+                changes.pop("notify")
+                self._add_fault((*at, name, setting), 'Requires a program in [alarms]: command = ["~/bin/page.sh"].')
         return AlarmSettings(command=command, rules=tuple(replace(rule, **values.get(rule.id, {})) for rule in RULES))
 
     def _rule(self, value: Any, at: _SettingPath) -> dict[str, Any]:
-        readers: dict[str, Callable[[Any, _SettingPath], Any]] = {"tell": self._channels, "off": self._muted_names}
+        readers: dict[str, Callable[[Any, _SettingPath], Any]] = {
+            "notify": self._channels,
+            "tell": self._channels,
+            "off": self._muted_names,
+        }
         if any(rule.id == at[-1] and rule.check for rule in RULES):  # other rules fire on a single event
             readers["for"] = self._duration
         read = self._read(_table(value, f"[alarms.{at[-1]}]"), at, readers)
@@ -471,7 +495,7 @@ class _SettingsReader:
     def _duration(value: Any, _at: _SettingPath) -> float:
         match = re.fullmatch(r"(\d{1,6})([smh])", value) if isinstance(value, str) else None
         if match is None:
-            raise ValueError(f'It takes a time such as "30s", "5m" or "1h", not {_format_value(value)}.')
+            raise ValueError(f'Expected a duration such as "30s", "5m" or "1h", not {_format_value(value)}.')
         return float(match[1]) * {"s": 1, "m": 60, "h": 3600}[match[2]]
 
     @staticmethod
@@ -481,7 +505,7 @@ class _SettingsReader:
         )
         if invalid is not None:
             listed = ", ".join(f'"{channel}"' for channel in CHANNELS)
-            raise ValueError(f"It takes a list of {listed}, not {_format_value(invalid)}.")
+            raise ValueError(f"Expected a list of {listed}, not {_format_value(invalid)}.")
         return tuple(value)
 
     @staticmethod
@@ -489,30 +513,32 @@ class _SettingsReader:
         if isinstance(value, bool):
             return ("*",) if value else ()
         if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
-            raise ValueError(f'It takes true, or a list of names such as ["test_*"], not {_format_value(value)}.')
+            raise ValueError(f'Expected true, or a list of names such as ["test_*"], not {_format_value(value)}.')
         return tuple(value)
 
     @staticmethod
     def _program(value: Any, _at: _SettingPath) -> tuple[str, ...]:
         if not isinstance(value, list) or not value or not all(isinstance(word, str) and word for word in value):
-            raise ValueError('It takes a program and its arguments, such as ["~/bin/page.sh", "ops"].')
+            raise ValueError('Expected a program and its arguments, such as ["~/bin/page.sh", "ops"].')
         return tuple(value)
 
     @staticmethod
     def _arguments(value: Any, _at: _SettingPath) -> tuple[str, ...]:
         if not isinstance(value, list) or not value or not all(isinstance(word, str) and word for word in value):
-            raise ValueError('It takes a list of words, such as ["trivy", "image", "{image}"].')
+            raise ValueError('Expected a list of arguments, such as ["trivy", "image", "{image}"].')
         from tui.actions.custom_commands import FIELDS, unknown_field
 
         unknown = next(filter(None, map(unknown_field, value)), "")
         if unknown:
-            raise ValueError(f"Rows have no field {unknown}; there are {', '.join(FIELDS)}.{nearest(unknown, FIELDS)}")
+            raise ValueError(
+                f"Unknown field {unknown}; valid fields are {', '.join(FIELDS)}.{nearest(unknown, FIELDS)}"
+            )
         return tuple(value)
 
     @staticmethod
     def _key(value: Any, _at: _SettingPath) -> str:
         if not isinstance(value, str):
-            raise ValueError(f'It takes a key, such as "f7", not {_format_value(value)}.')
+            raise ValueError(f'Expected a key, such as "f7", not {_format_value(value)}.')
         parse_key(value)
         return value
 
@@ -523,7 +549,7 @@ class _SettingsReader:
         names = [value] if isinstance(value, str) else value
         invalid = next((name for name in names if name not in TABLE_IDS), None) if isinstance(names, list) else value
         if invalid is not None or not names:
-            raise ValueError(f"It takes lists, such as containers or services, not {_format_value(invalid)}.")
+            raise ValueError(f"Expected list names, such as containers or services, not {_format_value(invalid)}.")
         return tuple(names)
 
     def _read(
@@ -548,9 +574,9 @@ class _SettingsReader:
         if len(at) > 2 and isinstance(value, dict):
             text = f'A name with a dot needs quotes: [{at[0]}."{".".join(at[1:])}"].'
         elif guard and not isinstance(value, dict | list):
-            text = f"There is no such setting; it is written {GUARDS[guard][0]}."
+            text = f"Unknown setting; use {GUARDS[guard][0]}."
         else:
-            text = f"There is no such setting; there are {', '.join(known)}.{nearest(at[-1], known)}"
+            text = f"Unknown setting; valid settings are {', '.join(known)}.{nearest(at[-1], known)}"
         self._add_fault(at, text, guard)
 
     def _add_fault(self, at: _SettingPath, text: str, guard: str = "") -> None:
@@ -580,7 +606,7 @@ class _SettingsReader:
                 self._unknown(path, binding, {})
                 continue
             if not isinstance(keys, list) or not all(isinstance(key, str) for key in keys):
-                self._add_fault(path, 'It takes a key or a list of keys, such as "x" or ["x", "^x"].')
+                self._add_fault(path, 'Expected a key or a list of keys, such as "x" or ["x", "^x"].')
                 continue
             try:
                 for key in keys:
@@ -597,7 +623,7 @@ class _SettingsReader:
             if not isinstance(value, str) or value not in choice:
                 listed = ", ".join(f'"{word}"' for word in choice)
                 near = nearest(value, choice) if isinstance(value, str) else ""
-                raise ValueError(f"It takes one of {listed}, not {_format_value(value)}.{near}")
+                raise ValueError(f"Expected one of {listed}, not {_format_value(value)}.{near}")
             return value
 
         return reader
@@ -608,19 +634,19 @@ class _SettingsReader:
             return "yes" if value else "no"
         if value in SWITCHES:
             return cast(str, value)
-        raise ValueError(f'It takes true, false or "auto", not {_format_value(value)}.')
+        raise ValueError(f'Expected true, false or "auto", not {_format_value(value)}.')
 
     @staticmethod
     def _bool(value: Any, _at: _SettingPath) -> bool:
         if not isinstance(value, bool):
-            raise ValueError(f"It takes true or false, not {_format_value(value)}.")
+            raise ValueError(f"Expected true or false, not {_format_value(value)}.")
         return value
 
     @staticmethod
     def _number(low: int, high: int) -> Callable[[Any, _SettingPath], int]:
         def reader(value: Any, _at: _SettingPath) -> int:
             if not isinstance(value, int) or isinstance(value, bool) or not low <= value <= high:
-                raise ValueError(f"It takes a number from {low} to {high}, not {_format_value(value)}.")
+                raise ValueError(f"Expected a number from {low} to {high}, not {_format_value(value)}.")
             return value
 
         return reader
@@ -628,14 +654,14 @@ class _SettingsReader:
     @staticmethod
     def _text(value: Any, _at: _SettingPath) -> str:
         if not isinstance(value, str) or not value.isprintable():
-            raise ValueError(f"It takes a text on one line, not {_format_value(value)}.")
+            raise ValueError(f"Expected a single-line string, not {_format_value(value)}.")
         return value
 
     @staticmethod
     def _word(value: Any, _at: _SettingPath) -> str:
         # ssh would read a value that starts with a dash as an option.
         if not isinstance(value, str) or not value or value[0] == "-" or any(not 32 < ord(c) != 127 for c in value):
-            raise ValueError(f"It takes one word, not {_format_value(value)}.")
+            raise ValueError(f"Expected a single word, not {_format_value(value)}.")
         return value
 
     def _jump(self, value: Any, at: _SettingPath) -> str:
@@ -644,7 +670,7 @@ class _SettingsReader:
             match = _HOP.fullmatch(hop)
             if match is None or not 0 < int(match[1] or 22) < 65536:
                 raise ValueError(
-                    f'It takes hosts like "user@gate:2222", several with commas, not {_format_value(value)}.'
+                    f'Expected comma-separated hosts such as "user@gate:2222", not {_format_value(value)}.'
                 )
         return text
 
@@ -674,7 +700,7 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
     for fault in reader.faults:
         name, text = f"DNET_TUI_{fault.at[0].upper()}", fault.text
         if name not in known and _guard(fault.at[0], "") == "readonly":
-            text = "There is no such variable; it is written DNET_TUI_READONLY."
+            text = "Unknown variable; use DNET_TUI_READONLY."
         problems.append(SettingsProblem(name, text, fault.guard))
     return replace(config, **{name: getattr(overrides, name) for name in table if name not in invalid})
 
@@ -685,12 +711,15 @@ _BOOLS = dict.fromkeys(("1", "yes", "y", "true", "on"), True) | dict.fromkeys(("
 
 def _table(value: Any, heading: str) -> Mapping[str, Any]:
     if not isinstance(value, dict):
-        raise ValueError(f"It is a table: write {heading}.")
+        raise ValueError(f"Expected a table: write {heading}.")
     return value
 
 
 def _flat(table: Mapping[str, Any], at: _SettingPath) -> list[tuple[_SettingPath, Any]]:
-    """Flattens nested tables: TOML reads ``open.service = "x"`` as one, but both notations name the same action."""
+    """Flattens nested tables to dotted paths.
+
+    TOML parses ``open.service = "x"`` as a nested table, but it refers to the same action as the quoted key.
+    """
     rows: list[tuple[_SettingPath, Any]] = []
     for name, value in table.items():
         rows += _flat(value, (*at, name)) if isinstance(value, dict) else [((*at, name), value)]

@@ -1,4 +1,4 @@
-"""Writes node mappings and muted alarms to the configuration file, preserving its comments."""
+"""Writes the SSH settings of nodes and muted alarms to the configuration file, preserving its comments."""
 
 from __future__ import annotations
 
@@ -17,18 +17,21 @@ class ConfigWriteError(Exception):
 
 
 class NodeMappings:
-    """The configured node mappings, kept up to date while the program runs."""
+    """The SSH settings per node from the configuration file, including those saved while the program runs."""
 
     def __init__(self, path: Path, mappings: Mapping[str, NodeMapping]) -> None:
         self.path = path
         self._mappings = dict(mappings)
 
     def all(self) -> dict[str, NodeMapping]:
-        """Returns the mappings by hostname, ID or pattern."""
+        """Returns the SSH settings by node hostname, ID or name pattern."""
         return dict(self._mappings)
 
     def save(self, name: str, mapping: NodeMapping, values: Mapping[str, str | int | bool]) -> dict[str, NodeMapping]:
-        """Writes one entry, or removes it if ``values`` is empty. Returns all mappings. Raises ``ConfigWriteError``."""
+        """Saves one node's SSH settings to the configuration file, or removes them if ``values`` is empty.
+
+        Returns the settings of all nodes. Raises ``ConfigWriteError``.
+        """
         save_node(self.path, name, values)
         if values:
             self._mappings[name] = mapping
@@ -38,7 +41,10 @@ class NodeMappings:
 
 
 def save_node(path: Path, name: str, values: Mapping[str, str | int | bool]) -> None:
-    """Writes ``[nodes."NAME"]`` to the file. Raises ``ConfigWriteError``."""
+    """Writes the ``[nodes."NAME"]`` table to the configuration file, or removes it if ``values`` is empty.
+
+    Raises ``ConfigWriteError``.
+    """
 
     def edit(nodes: Any) -> None:
         import tomlkit
@@ -60,7 +66,7 @@ def save_node(path: Path, name: str, values: Mapping[str, str | int | bool]) -> 
 
 
 def mute_alarm(path: Path, rule: str, name: str) -> None:
-    """Adds a name to the ``off`` list in ``[alarms.RULE]``, so that the alarm never fires for it.
+    """Mutes an alarm rule for the object ``name``, by adding it to ``off`` in the file's ``[alarms.RULE]`` table.
 
     Raises ``ConfigWriteError``.
     """
@@ -89,7 +95,7 @@ def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
         bom = content[: content.startswith("\ufeff")]
         document = tomlkit.parse(content.removeprefix(bom))
     except (TOMLKitError, UnicodeDecodeError) as error:
-        raise ConfigWriteError(f"{path} is not TOML, so nothing is written into it: {error}.") from error
+        raise ConfigWriteError(f"{path} is not valid TOML, so it was not changed: {error}.") from error
     except OSError as error:
         raise ConfigWriteError(f"{path} cannot be read: {error.strerror}.") from error
     try:
@@ -100,7 +106,7 @@ def _edit(path: Path, heading: str, edit: Callable[[Any], None]) -> None:
         tomlkit.parse(text)
         text = bom + text
     except (TOMLKitError, TypeError, AttributeError) as error:
-        raise ConfigWriteError(f"[{heading}] of {path} cannot be changed: {error}.") from error
+        raise ConfigWriteError(f"[{heading}] in {path} cannot be changed: {error}.") from error
     _replace(real, text, path)
 
 

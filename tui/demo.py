@@ -42,7 +42,7 @@ class DemoTransport:
         return await asyncio.to_thread(self._server.engine_of, node)
 
     def program(self, node_id: str, command: str) -> ExecSession:
-        """Simulates one of dnet-tui's helper programs on a node."""
+        """Returns a simulated session of a helper program that dnet-tui runs on nodes, such as the load sampler."""
         from backends.fake.inside import FakeInside
         from backends.fake.watcher import FakeWatcher
         from backends.watcher.program import command as reads_load
@@ -73,7 +73,7 @@ class DemoNode:
         self.endpoint = "simulated"
 
     async def open(self) -> str:
-        """Starts the engine on first use."""
+        """Starts the node's simulated engine on first use and returns its socket path."""
         return await self._demo.engine_of(self._node)
 
     async def close(self) -> None:
@@ -89,7 +89,7 @@ class DemoCluster(EngineCluster):
         self.subscribe(self._sync_nodes)
 
     def watch(self, interest: Interest) -> None:
-        """Sets the data that the screen needs."""
+        """Sets which data the screen needs, and connects to the other nodes once any of it is per-node data."""
         super().watch(interest)
         if (interest.load or interest.kinds & PER_NODE) and not self._all:
             self._all = True
@@ -101,8 +101,15 @@ class DemoCluster(EngineCluster):
                 self.add(node.id, self._engine_for(DemoNode(self._demo, node.hostname)))
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
-        """Starts a command. The tools option is dropped, since simulated containers already have all tools."""
-        return await super().exec(key, replace(request, tools=None))
+        """Starts a command in a simulated container.
+
+        If ``request.tools`` is set, the shell also finds the node's programs, as a real debug shell does.
+        """
+        from backends.fake.routes.execs import NODE_TOOLS
+
+        if request.tools is not None:
+            request = replace(request, command=request.command or ("bash",), env=(*request.env, NODE_TOOLS), tools=None)
+        return await super().exec(key, request)
 
     async def _start_program(self, node_id: str, command: str) -> ExecSession:
         node = self.snapshot.nodes.get(node_id)
@@ -111,7 +118,7 @@ class DemoCluster(EngineCluster):
         return self._demo.program(node_id, command)
 
     def history(self, name: str) -> Sequence[Load]:
-        """Returns the load of the last minutes, padded with similar values before the first sample."""
+        """Returns recent CPU and network samples, padded with made-up earlier ones to fill the demo's charts."""
         from random import Random
 
         from msgspec.structs import replace

@@ -9,11 +9,11 @@ from backends.model import Key
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """A view, the objects drilled into, and its display state.
+    """A place in the UI: a view, the objects that the user drilled into, and the filter, sort order and cursor.
 
-    ``view`` is the id of a registered view (``services``, ``overview``, ``logs``, ``yaml``, …). ``scope`` is the
-    drill-down path, outermost first: ``Location("tasks", (service key,))`` shows the tasks of one service. ``cursor``
-    is the selected object, restored when navigating back.
+    ``view`` is the id of a registered view (``services``, ``overview``, ``logs``, ``yaml``, …). ``scope`` is the drill-
+    down path, outermost first: ``Location("tasks", (service key,))`` shows the tasks of one service. ``cursor`` is the
+    selected object, restored when navigating back.
     """
 
     view: str
@@ -26,11 +26,11 @@ class Location:
     """Whether to show only rows with problems."""
     cursor: Key | None = None
     argument: str = ""
-    """A page's argument in addition to its scope, e.g. the driver in ``drivers``."""
+    """An additional page-specific argument, such as the driver name for the ``drivers`` page."""
     also: tuple[Key, ...] = ()
-    """Additional objects that a page covers, besides the last one in its scope."""
+    """Objects that the page shows in addition to the last key of ``scope``."""
     replicas: frozenset[str] = frozenset()
-    """Replicas whose lines a log shows; empty for all."""
+    """The replicas to show in a log; empty for all."""
     only_hits: bool = False
     """Whether a log shows only the lines that match its search."""
     since: tuple[str, float | None, int | None] | None = None

@@ -39,7 +39,7 @@ class LogFile(RotatingFileHandler):
         return redacted_text(super().format(record))
 
     def handleError(self, record: logging.LogRecord) -> None:
-        """Ignores errors, so that a full disk does not print over the screen."""
+        """Ignores logging errors, which would otherwise be printed over the UI when the disk is full."""
 
 
 def _is_at(path: str, descriptor: int) -> bool:
@@ -58,7 +58,7 @@ def start_logging(options: StartOptions) -> str:
     except OSError as error:
         # Without a handler, Python writes warnings to stderr.
         root.addHandler(logging.NullHandler())
-        return f"Nothing is logged. {folders.write_error_message(path, error)}"
+        return f"Logging is disabled. {folders.write_error_message(path, error)}"
     root.setLevel(logging.DEBUG if options.debug else logging.WARNING)
     if options.debug:
         # These libraries log every event at debug level, which is noise here.

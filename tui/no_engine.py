@@ -1,4 +1,4 @@
-"""A transport that reports why there is no engine."""
+"""A placeholder transport that raises the error explaining why no engine is available."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from backends.errors import BackendError
 
 
 class FailingTransport:
-    """A transport for an invalid endpoint; its error is shown in place of an engine."""
+    """Transport for an invalid endpoint. Opening it raises the stored error, which the UI then displays."""
 
     shared = None
 
@@ -16,12 +16,10 @@ class FailingTransport:
 
     @property
     def endpoint(self) -> str:
-        """The requested endpoint."""
         return self._endpoint
 
     async def open(self) -> str:
-        """Raises the stored error."""
         raise self._error
 
     async def close(self) -> None:
-        """Does nothing."""
+        """Does nothing, since this transport never opens a connection."""

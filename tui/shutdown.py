@@ -25,9 +25,9 @@ _RESTORE_TIMEOUT = 0.5
 class ExitDeadline:
     """Kills the process unless ``cancel`` is called within ``limit`` seconds of ``start``.
 
-    Both phases of a clean exit can hang forever: first a connection or widget that is waiting, then ``asyncio.run``,
-    which joins the ``asyncio.to_thread`` threads, including one blocked on a security key touch or a dead network file
-    system.
+    A clean exit can hang in two places. The app may wait forever for a connection or widget to close. After that,
+    ``asyncio.run`` joins the ``asyncio.to_thread`` threads, which may be blocked on a security key touch or an
+    unresponsive network file system.
     """
 
     def __init__(
@@ -57,20 +57,23 @@ class ExitDeadline:
     def _watch(self, code: int) -> None:
         if self._cancelled.wait(self._limit):
             return
-        cleanup = threading.Thread(target=self._restore_and_log, name="last words", daemon=True)
+        cleanup = threading.Thread(target=self._restore_and_log, name="exit cleanup", daemon=True)
         cleanup.start()
         cleanup.join(_RESTORE_TIMEOUT)
         self._exit_process(code)
 
     def _restore_and_log(self) -> None:
-        """Runs on its own thread, because writing to the terminal or the log may block."""
+        """Restores the terminal and logs that shutdown timed out. Runs on its own thread, since both may block."""
         threads = ", ".join(thread.name for thread in threading.enumerate())
         self._restore_terminal()
-        _log.warning("not ended %g s after it was told to; threads: %s", self._limit, threads)
+        _log.warning("still running %g s after exit was requested; threads: %s", self._limit, threads)
 
 
 def install_exit_deadline(app: DnetApp, skeleton: Skeleton, options: StartOptions) -> ExitDeadline:
-    """Attaches an exit deadline to an app that is about to run. A crash is reported even if the deadline expires."""
+    """Creates the timer that kills the process if the app hangs on exit, and attaches it to ``app``.
+
+    A crash is still reported if the timer expires.
+    """
 
     def restore_terminal() -> None:
         if getattr(app._driver, "left", False):

@@ -1,1 +1,1 @@
-"""Packet capture for containers: captured on their nodes, decoded and saved locally."""
+"""Packet capture for containers. Packets are captured on each container's node, then decoded and saved locally."""

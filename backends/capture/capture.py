@@ -1,4 +1,4 @@
-"""Captures packets at several containers at once, on whichever nodes they run."""
+"""Captures the packets of several containers at once, across nodes."""
 
 from __future__ import annotations
 
@@ -44,13 +44,15 @@ _read_part = msgspec.json.Decoder(Part).decode
 
 
 def interest(snapshot: Snapshot) -> Interest:
-    """Returns the data needed to find containers and to name addresses."""
+    """Returns the cluster data that a capture needs in order to find its containers and resolve addresses to names."""
     networks = frozenset(network.id for network in snapshot.networks.values() if network.is_swarm)
     return Interest(frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK, Kind.NODE}), networks=networks)
 
 
 def running(snapshot: Snapshot, keys: Iterable[Key]) -> dict[str, str]:
-    """Maps the ID of each running container of the given services, tasks, containers and networks to its node."""
+    """Maps container ID to node ID for the running containers that belong to ``keys`` (services, tasks, containers or
+    networks).
+    """
     index, nodes = relations(snapshot), dict[str, str]()
     for key in keys:
         tasks: Iterable[Task]
@@ -75,10 +77,10 @@ def _is_down(snapshot: Snapshot, node_id: str) -> bool:
 
 
 class Capture:
-    """Captures the traffic of the running containers of ``keys``, including their replacements.
+    """Captures the traffic of the running containers that belong to ``keys``, and of containers that replace them.
 
-    With several keys, only traffic between them is captured; with a network, only traffic on it. ``changed`` is called
-    ten times a second.
+    With several keys, only traffic between them is captured; with a network, only traffic on that network. ``changed``
+    is called ten times a second.
     """
 
     def __init__(
@@ -95,30 +97,30 @@ class Capture:
         if len(self._networks) == len(keys):
             self.packet_log.accepts = self._is_on_network
         self.nodes: dict[str, str] = {}
-        """Node of each container, by ID."""
+        """Maps container ID to node ID."""
         self.problems: dict[str, str] = {}
-        """Why nothing is captured, by node or container ID."""
+        """The reason why capturing failed, by node or container ID."""
         self.file: PcapFile | None = None
         self.since = time.time()
         self.ended = ""
         """Message that explains why the capture stopped by itself."""
         self._clock_offsets: dict[str, float] = {}
-        """Lower bound, in seconds, of each node's clock offset from ours."""
+        """For each node, a lower bound on its clock offset from the local clock, in seconds."""
         self._names: dict[tuple[str, str], tuple[str, frozenset[str]]] = {}
         self._owners = Owners(cluster.snapshot, tasks=True)
         self._reported: dict[str, tuple[float, set[str]]] = {}
-        """Time up to which each node has reported its packets, and its containers."""
+        """Maps node ID to (time up to which the node has reported packets, IDs of its captured containers)."""
         self._refreshed_at = 0.0
 
     async def run(self) -> None:
-        """Captures until it is cancelled, or until its file is full."""
+        """Captures packets until cancelled or until the output file is full."""
         listening: list[asyncio.Task[None]] = []
         try:
             while not self.ended:
                 if time.monotonic() - self._refreshed_at > _NAME_REFRESH_INTERVAL or not self.nodes:
-                    listening += [asyncio.create_task(self._listen(*one)) for one in self._refresh()]
+                    listening += [asyncio.create_task(self._listen(*entry)) for entry in self._refresh()]
                 late = time.time() - _STALL_TIMEOUT
-                reported = [one for one in self._reported.values() if one[0] > late]
+                reported = [entry for entry in self._reported.values() if entry[0] > late]
                 self.packet_log.listening = {id for _, ids in reported for id in ids}
                 done = self.packet_log.settle(min((until for until, _ in reported), default=late))
                 self._write()
@@ -134,7 +136,7 @@ class Capture:
             self.write_to(self.file)
 
     def write_to(self, file: PcapFile | None) -> None:
-        """Closes the current file and writes to ``file`` from now on."""
+        """Closes the current pcap file and writes packets to ``file`` from now on."""
         old, self.file = self.file, file
         if old is not None:
             with contextlib.suppress(BackendError, BrokenPipeError):
@@ -148,7 +150,7 @@ class Capture:
             except BackendError as error:
                 self.ended = str(error)
             if self.file.full:
-                self.ended = f"The file has its {self.file.limit >> 20} MiB."
+                self.ended = f"The file reached its limit of {self.file.limit >> 20} MiB."
 
     def _save(self, when: float, data: bytes, size: int) -> None:
         if self.file is not None:
@@ -157,7 +159,7 @@ class Capture:
     # Names
 
     def _refresh(self) -> list[tuple[str, list[str]]]:
-        """Refreshes names and returns the new containers, grouped by node."""
+        """Refreshes the container names and returns newly found containers, grouped by node."""
         snapshot, self._refreshed_at = self._cluster.snapshot, time.monotonic()
         self._owners, self._names = Owners(snapshot, tasks=True), {}
         new = defaultdict[str, list[str]](list)
@@ -170,13 +172,15 @@ class Capture:
             member, container = self._owners.member(node_id, id[:ID_LENGTH]), snapshot.containers.get(id)
             self.packet_log.containers[id] = member.party.name if member else id[:ID_LENGTH]
             if container is not None and container.network_mode == "host" and not self.options.port:
-                self.problems[id] = "it has its node's own network, where this would catch itself: name a port"
+                self.problems[id] = "it uses the host network, so the capture would record itself: specify a port"
             else:
                 new[node_id].append(id)
         return list(new.items())
 
     def _resolve(self, container_id: str, address: str) -> tuple[str, frozenset[str]]:
-        """Returns the name of an address and the containers that may own it."""
+        """Returns the display name of an IP address seen in a container, and the IDs of the containers that may own the
+        address.
+        """
         resolved = self._names.get((container_id, address))
         if resolved is None:
             resolved = self._names[container_id, address] = self._describe_owner(
@@ -202,7 +206,7 @@ class Capture:
     # Nodes
 
     async def _listen(self, node_id: str, ids: list[str]) -> None:
-        """Reads a node's capture, and reconnects if the connection is lost."""
+        """Receives captured packets from a node, reconnecting if the connection is lost."""
         while True:
             try:
                 await self._read(node_id, await self._cluster.inside.probe(node_id), ids)
@@ -220,8 +224,13 @@ class Capture:
         holding = asyncio.create_task(_keep_alive(program, name))
         try:
             async with contextlib.aclosing(
-                program.parts(
-                    "capture", name=name, places=ids, port=options.port, protocol=options.protocol, most=options.snaplen
+                program.stream_request(
+                    "capture",
+                    name=name,
+                    namespaces=ids,
+                    port=options.port,
+                    protocol=options.protocol,
+                    snaplen=options.snaplen,
                 )
             ) as parts:
                 async for line in parts:
@@ -255,7 +264,7 @@ class Capture:
 
 
 async def _keep_alive(program: NodeProgram, name: str) -> None:
-    """Renews the capture's lease periodically; the node stops capturing when it expires."""
+    """Periodically tells a node to continue the packet capture ``name``, which would otherwise time out."""
     while True:
         await asyncio.sleep(_KEEPALIVE_INTERVAL)
         with contextlib.suppress(BackendError):

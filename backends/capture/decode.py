@@ -17,15 +17,15 @@ _FIN, _SYN, _RST, _ACK = 1, 2, 4, 16
 RESOLVER = "127.0.0.11"
 _HTTP = re.compile(rb"(?:HTTP/\d\S* )?([A-Z]{3,9} \S+(?= HTTP/|$)|(?<= )\d{3} [^\r\n]*)")
 _PRINTABLE = re.compile(rb"[ -~]{4,}")
-_TLS = {20: "", 21: "TLS alert", 22: "TLS handshake", 23: "encrypted by TLS"}
+_TLS = {20: "", 21: "TLS alert", 22: "TLS handshake", 23: "TLS encrypted"}
 _RECORDS = {1: "A", 5: "CNAME", 12: "PTR", 15: "MX", 16: "TXT", 28: "AAAA", 33: "SRV"}
-_CODES = {2: "the server failed", 3: "no such name", 5: "the server refuses"}
-_UNREACHABLE = {0: "no route to that network", 1: "no such host", 3: "nobody listens there"}
+_CODES = {2: "server failure", 3: "no such name", 5: "query refused"}
+_UNREACHABLE = {0: "network unreachable", 1: "host unreachable", 3: "port unreachable"}
 
 
 class PacketHeaders(NamedTuple):
     protocol: str
-    """``tcp``, ``udp``, ``icmp``, ``icmp6``, else its number."""
+    """``tcp``, ``udp``, ``icmp`` or ``icmp6``; the protocol number for any other."""
     source: str
     target: str
     source_port: int = 0
@@ -44,7 +44,7 @@ class PacketHeaders(NamedTuple):
 
     @property
     def span(self) -> int:
-        """Count of TCP sequence numbers it occupies; the same at both ends regardless of segmentation."""
+        """Number of TCP sequence numbers that the packet occupies; the same at both ends regardless of segmentation."""
         return self.length + bool(self.flags & _SYN) + bool(self.flags & _FIN) if self.protocol == "tcp" else 0
 
 
@@ -70,7 +70,7 @@ def parse_headers(data: bytes) -> PacketHeaders | None:
                 source_port, target_port = unpack_from("!HH", data, start)
             if number == 17:
                 start += 8
-            elif number == 6 and len(data) >= start + 14:  # ICMP quotes less
+            elif number == 6 and len(data) >= start + 14:  # ICMP errors quote only 8 bytes of the header
                 sequence, acknowledged, offset, flags = unpack_from("!IIBB", data, start + 4)
                 start += (offset >> 4) * 4
         ends = _address(source), _address(target), source_port, target_port
@@ -81,13 +81,13 @@ def parse_headers(data: bytes) -> PacketHeaders | None:
 
 
 def describe(head: PacketHeaders) -> tuple[str, str]:
-    """Returns the kind of a packet and a summary of its content."""
+    """Returns the kind of a packet and a summary of its content, such as ``("connect", "SYN")``."""
     flags = head.flags
     if head.protocol == "tcp":
         if flags & _SYN:
             return ("accept", "SYN ACK") if flags & _ACK else ("connect", "SYN")
         if flags & _RST:
-            return "reset", "refused" if not head.sequence else "broken off"
+            return "reset", "refused" if not head.sequence else "aborted"
         if head.length:
             return "data", summarize_payload(head.body)
         return ("close", "FIN") if flags & _FIN else ("ack", "")
@@ -101,7 +101,7 @@ def describe(head: PacketHeaders) -> tuple[str, str]:
 
 
 def summarize_payload(body: bytes) -> str:
-    """Returns the readable part of a payload: an HTTP line, or else the longest printable text."""
+    """Summarizes a payload as its HTTP line, its TLS record type, or else its longest run of printable text."""
     if match := _HTTP.match(body):
         return match[1].decode("ascii", "replace")
     if len(body) > 2 and body[0] in _TLS and body[1] == 3:
@@ -110,7 +110,7 @@ def summarize_payload(body: bytes) -> str:
 
 
 def _try_decode(function: Callable[[T], tuple[str, str]], data: T) -> tuple[str, str] | None:
-    """Returns the function's result, or ``None`` if the data is truncated."""
+    """Decodes packet data with ``function``; returns ``None`` if the data is truncated or malformed."""
     try:
         return function(data)
     except (TooShort, IndexError, ValueError):
@@ -133,7 +133,7 @@ def _describe_dns(data: bytes) -> tuple[str, str]:
 
 
 def _addresses(data: bytes, at: int, count: int) -> list[str]:
-    """Returns the addresses in a DNS answer, as far as they were captured."""
+    """Returns the addresses in the captured part of a DNS answer."""
     addresses = []
     for _ in range(count):
         if len(data) <= at:
@@ -167,11 +167,11 @@ def _icmp(head: PacketHeaders) -> tuple[str, str]:
     original = parse_headers(head.body[8:]) if kind in ((1, 2, 3) if is_ipv6 else (3, 11)) else None
     if original is None:
         return "icmp", f"type {kind}"
-    where = f"{original.target}:{original.target_port}" if original.target_port else original.target
+    destination = f"{original.target}:{original.target_port}" if original.target_port else original.target
     if kind == 2 or (kind == 3 and code == 4 and not is_ipv6):
         mtu = unpack_from("!I" if is_ipv6 else "!H", head.body, 4 if is_ipv6 else 6)[0]
-        return "too big", f"to {where}: {mtu} bytes would pass"
+        return "too big", f"to {destination}: the MTU is {mtu} bytes"
     if kind == (3 if is_ipv6 else 11):
-        return "expired", f"on the way to {where}"
-    why = {0: 0, 3: 1, 4: 3}.get(code, code + 9) if is_ipv6 else code
-    return "refused", f"{where}: {_UNREACHABLE.get(why, 'forbidden on the way')}"
+        return "expired", f"in transit to {destination}"
+    reason = {0: 0, 3: 1, 4: 3}.get(code, code + 9) if is_ipv6 else code
+    return "refused", f"{destination}: {_UNREACHABLE.get(reason, 'blocked in transit')}"

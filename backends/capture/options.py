@@ -11,23 +11,25 @@ DEFAULT_SNAPLEN = 96
 
 @dataclass(frozen=True, slots=True)
 class CaptureOptions:
-    """Port filter and snapshot length."""
+    """Which port to capture, and how many bytes of each packet."""
 
     port: int = 0
-    """0 for all."""
+    """The port to capture; 0 captures all ports."""
     protocol: str = ""
     snaplen: int = DEFAULT_SNAPLEN
     """Bytes captured per packet."""
 
     @classmethod
     def of(cls, port: str = "", snaplen: str = "") -> CaptureOptions:
-        """Parses ``3306`` or ``53/udp``, and a byte count. Raises ``ValueError`` with a message for the user."""
+        """Builds options from a port (``3306`` or ``53/udp``) and a byte count. Raises ``ValueError`` with a message
+        for the user.
+        """
         number, slash, protocol = port.partition("/")
         valid_protocol = protocol in ("tcp", "udp") if slash else True
         if port and not (number.isascii() and number.isdecimal() and 0 < int(number) < 65536 and valid_protocol):
-            raise ValueError(f"{port} is no port: 3306 and 53/udp are")
+            raise ValueError(f"{port} is not a valid port; examples: 3306, 53/udp")
         if snaplen and not (snaplen.isascii() and snaplen.isdecimal() and 60 <= int(snaplen) <= 65535):
-            raise ValueError(f"{snaplen} is no number of bytes to keep of a packet: 60 to 65535 are")
+            raise ValueError(f"{snaplen} is not a valid number of bytes per packet; use 60 to 65535")
         return cls(int(number or 0), protocol, int(snaplen or DEFAULT_SNAPLEN))
 
     @classmethod
@@ -40,12 +42,14 @@ class CaptureOptions:
             if not arg.startswith("-"):
                 names.append(arg)
             elif arg not in values or not rest:
-                raise ValueError(f"{arg} needs a value" if arg in values else f"{arg} is unknown: --port, --bytes")
+                raise ValueError(
+                    f"{arg} needs a value" if arg in values else f"unknown option {arg}; use --port or --bytes"
+                )
             else:
                 values[arg] = rest.pop(0)
         return names, cls.of(*values.values())
 
     def __str__(self) -> str:
-        """Returns the options as they are typed after the names."""
+        """Formats the options as command-line flags."""
         port = f"--port {self.port}{f'/{self.protocol}' if self.protocol else ''}" if self.port else ""
         return f"{port} {f'--bytes {self.snaplen}' if self.snaplen != DEFAULT_SNAPLEN else ''}".strip()

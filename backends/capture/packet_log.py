@@ -1,4 +1,4 @@
-"""Orders captured packets by time, and matches both ends of a packet to determine whether it arrived."""
+"""Orders captured packets by time, and matches sent with received packets to determine whether they arrived."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _CLOCK_SKEW = 0.15
 #: Seconds until a packet counts as lost, and for which it is remembered. A SYN is remembered longer, since it is
 #: retransmitted after 1, 3, 7 and 15 s.
 _LOST_AFTER, _RETENTION, _SYN_RETENTION = 2.0, 5.0, 20.0
-#: Steps processed without yielding; they delay key handling.
+#: Maximum number of queued steps that one call to ``settle`` processes; more would delay key handling.
 _BATCH_SIZE = 1000
 _SEQUENCE_MASK = 0xFFFFFFFF
 _NO_RECEIVERS = frozenset[str]()
@@ -37,11 +37,11 @@ class DeliveryStatus(StrEnum):
     YES = "yes"
     LOST = "lost"
     MISSED = "missed"
-    """It may have arrived: the capture dropped packets at the receiving end."""
+    """Delivery is unknown, because the capture dropped packets at the receiving end."""
 
 
 class CapturedPacket(NamedTuple):
-    """Packet as seen in one container."""
+    """A raw packet as captured in one container."""
 
     time: float
     container_id: str
@@ -51,23 +51,25 @@ class CapturedPacket(NamedTuple):
 
 
 class Packet(Value, frozen=True, kw_only=True):
-    """Packet, or a gap in the capture (``what`` is ``missed``)."""
+    """A packet log entry: either a packet or, if ``what`` is ``missed``, a gap in the capture."""
 
     number: int
     time: float
     source: str
     target: str
     what: str
-    """``connect accept data close reset ack question answer ping pong refused``, ``too big``, ``expired``, ``icmp``."""
+    """The packet type: ``connect``, ``accept``, ``data``, ``close``, ``reset``, ``ack``, ``question``, ``answer``,
+    ``ping``, ``pong``, ``refused``, ``too big``, ``expired`` or ``icmp``.
+    """
     text: str = ""
     """Summary of the payload; untrusted text."""
     head: PacketHeaders = PacketHeaders("", "", "")
     data: bytes = b""
     arrived: DeliveryStatus = DeliveryStatus.UNKNOWN
-    left_at: str = ""
-    """ID of the container where it was seen leaving."""
-    came_to: str = ""
-    """ID of the container where it was seen arriving."""
+    sender_id: str = ""
+    """ID of the container in which the packet was captured as outgoing."""
+    receiver_id: str = ""
+    """ID of the container in which the packet was captured as incoming."""
 
 
 @dataclass(slots=True)
@@ -78,15 +80,17 @@ class _Sent:
     pair: tuple[str, str]
     """Names of the sender and the destination."""
     since: float
-    """When it was first sent."""
+    """Time of the first transmission."""
     tries: int
     remaining: int
-    """Sequence numbers that have yet to arrive; 1 for a packet without any."""
+    """Number of the packet's TCP sequence numbers that have not arrived yet. Starts at 1 for a packet that occupies
+    none, such as a UDP datagram.
+    """
     expected: frozenset[str]
     candidates: frozenset[str]
-    """Containers that can receive it."""
+    """Containers that may be the recipient."""
     number: int = -1
-    """Number of its packet, once shown."""
+    """Number of the corresponding ``Packet``; -1 until it is added to the log."""
     status: DeliveryStatus = DeliveryStatus.UNKNOWN
     came_to: str = ""
 
@@ -97,7 +101,10 @@ AddressResolver = Callable[[str, str], tuple[str, frozenset[str]]]
 
 
 class PacketLog:
-    """Collects packets captured in ``containers`` (names by ID); ``save`` receives each packet once."""
+    """Log of captured packets, ordered by time, that tracks whether each one arrived.
+
+    ``save`` is called once for each packet. The ``containers`` attribute maps container IDs to names.
+    """
 
     def __init__(
         self,
@@ -108,29 +115,35 @@ class PacketLog:
         self._resolve, self._save, self._max_packets = resolve, save, max_packets
         self.containers: dict[str, str] = {}
         self.listening: set[str] = set()
-        """Containers whose node is currently reporting; what the others received is unknown."""
+        """IDs of the containers whose node is currently sending captured packets. Whether a packet reached any other
+        container is unknown.
+        """
         self.packets: dict[int, Packet] = {}
         """The newest packets, by number."""
         self.sides: dict[str, int] = {}
-        """Side of each container; if set, only packets between different sides count."""
+        """Assigns each container ID to a numbered group, such as one group per service. If not empty, only packets
+        between different groups are recorded.
+        """
         self.accepts: Callable[[str, str], bool] = lambda container_id, address: True
-        """Filters a container's packets by its own address."""
+        """Decides whether to record a packet, given the ID of the container it was captured in and that container's IP
+        address in the packet.
+        """
         self.total = self.changes = 0
         self.captured, self.missed = Counter[str](), Counter[str]()
-        """Counts by container ID."""
+        """Numbers of packets that were captured, and that the capture dropped, by container ID."""
         self.lost = Counter[tuple[str, str]]()
-        """Consecutive lost packets, by sender and destination."""
+        """Number of packets lost in a row, by (sender name, destination name)."""
         self._waiting: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
-        """Pending steps with their due times."""
+        """Scheduled callbacks with their due times."""
         self._steps, self._settled = 0, 0.0
         self._sent: dict[tuple[object, ...], list[_Sent]] = {}
         self._expiry: list[tuple[float, int, tuple[object, ...]]] = []
         self._in_flight: deque[tuple[float, _Sent]] = deque()
         self._gaps: dict[str, tuple[float, int]] = {}
-        """When the capture last dropped packets in each container, and the number of that gap."""
+        """Maps container ID to (time of the latest gap in its capture, number of that gap's log entry)."""
 
     def record(self, captured: CapturedPacket) -> None:
-        """Queues a packet; ``settle`` shows it."""
+        """Queues a packet until ``settle`` adds it to the log."""
         head = parse_headers(captured.data)
         if head is not None and self.accepts(
             captured.container_id, head.target if captured.direction == 1 else head.source
@@ -153,7 +166,7 @@ class PacketLog:
             number, old = self.total, None
         name = self.containers.get(container_id, container_id)
         count += int(old.text.partition(" ")[0]) if old else 0
-        text = f"{count} packets: more came than could be read"
+        text = f"{count} packets dropped: the capture could not keep up"
         self._gaps[container_id] = now, number
         if old:
             self.packets[number] = replace(old, text=text)
@@ -161,9 +174,10 @@ class PacketLog:
             self._add(Packet(number=number, time=now, source=name, target="", what="missed", text=text))
 
     def settle(self, until: float) -> bool:
-        """Shows packets up to a time that every node has reported, and marks lost ones.
+        """Adds the queued packets up to time ``until`` to the log, and marks those that did not arrive as lost. Every
+        node must already have sent its packets up to that time.
 
-        Returns false if more are pending, so that other tasks can run first.
+        Returns ``False`` if it stopped early to let other asyncio tasks run.
         """
         for _ in range(_BATCH_SIZE):
             if not self._waiting or self._waiting[0][0] > until:
@@ -235,15 +249,16 @@ class PacketLog:
                 head=head,
                 data=captured.data,
                 arrived=arrived,
-                left_at=left_at,
-                came_to=came_to,
+                sender_id=left_at,
+                receiver_id=came_to,
             )
         )
 
     def _on_outgoing(self, captured: CapturedPacket, head: PacketHeaders) -> None:
         name, candidates = self._resolve(captured.container_id, head.target)
         expected = candidates & self.listening
-        # A receiver that is not captured may have got it. A late report arrives after the packets that followed it.
+        # Delivery is unknown if a possible receiver is not being captured, or if this packet was reported so late
+        # that its arrival has already been processed.
         expected = expected if expected == candidates and captured.time > self._settled - _CLOCK_SKEW else _NO_RECEIVERS
         key = _key(head)
         earlier = self._sent.setdefault(key, [])
@@ -261,7 +276,7 @@ class PacketLog:
     def _show_sent(self, captured: CapturedPacket, head: PacketHeaders, sent: _Sent) -> None:
         if not self._is_included(captured.container_id, {sent.came_to} if sent.came_to else sent.candidates):
             return
-        retry = f"try {sent.tries} after {captured.time - sent.since:.1f} s" if sent.tries > 1 else ""
+        retry = f"attempt {sent.tries} after {captured.time - sent.since:.1f} s" if sent.tries > 1 else ""
         source, target = sent.pair
         target, sent.number = self.containers.get(sent.came_to, target), self.total
         self._show(captured, head, source, target, sent.status, captured.container_id, sent.came_to, retry)
@@ -288,7 +303,9 @@ class PacketLog:
         )
 
     def _mark_arrived(self, captured: CapturedPacket, head: PacketHeaders, pending: list[_Sent]) -> None:
-        """Marks sent packets as arrived; TCP data may be resegmented in transit."""
+        """Matches an incoming packet with the sent packets in ``pending`` and marks those as arrived. Several may
+        match, because TCP data can be split or merged in transit.
+        """
         at, rest = head.sequence, head.span or 1
         while pending:
             sent = next((one for one in reversed(pending) if one.remaining and one.ident == head.ident), None)
@@ -322,7 +339,7 @@ class PacketLog:
         packet = self.packets.get(sent.number)
         if packet is not None:
             target = self.containers.get(container_id, packet.target)
-            self.packets[sent.number] = replace(packet, arrived=status, came_to=container_id, target=target)
+            self.packets[sent.number] = replace(packet, arrived=status, receiver_id=container_id, target=target)
 
 
 def _key(head: PacketHeaders) -> tuple[object, ...]:

@@ -9,7 +9,7 @@ import struct
 from backends.errors import BackendError
 
 _HEADER = struct.pack("<IHHiIII", 0xA1B2C3D4, 2, 4, 0, 0, 262144, 101)
-"""Microsecond timestamps; raw IP packets of up to 256 KiB."""
+"""The pcap file header: microsecond timestamps, raw IP packets of up to 256 KiB."""
 _RECORD = struct.Struct("<IIII")
 
 
@@ -27,13 +27,15 @@ class PcapFile:
         try:
             self._file = 1 if path == "-" else os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         except FileExistsError:
-            raise BackendError(f"{path} exists already.", hint="Name another file.") from None
+            raise BackendError(f"{path} already exists.", hint="Choose another file name.") from None
         except OSError as error:
             raise BackendError(f"{path} cannot be written: {error.strerror}.") from error
         self.flush()
 
     def add(self, time: float, data: bytes, size: int) -> None:
-        """Buffers the first bytes of a packet of ``size`` bytes."""
+        """Buffers a packet for the next ``flush``. ``data`` is the captured part, and ``size`` is the packet's original
+        length.
+        """
         room = _RECORD.size + len(data)
         self.full = self.full or self.size + room > self.limit
         if not self.full:
@@ -55,7 +57,7 @@ class PcapFile:
             self.size = self._written
             if self.path != "-":
                 os.ftruncate(self._file, self.size)
-            raise BackendError(f"{self.path} cannot be written any more: {error.strerror}.") from error
+            raise BackendError(f"{self.path} can no longer be written: {error.strerror}.") from error
         self._written = self.size
 
     def close(self) -> None:

@@ -1,6 +1,6 @@
-"""Completion candidates for each source, taken from the cluster's objects. Pure.
+"""Completion candidates for flag values and arguments, such as the names of images, networks and nodes.
 
-File paths (``Source.FILE``) come from a function that the caller supplies; this module does no I/O.
+Does no I/O: file paths (``Source.FILE``) come from a function that the caller supplies.
 """
 
 from __future__ import annotations
@@ -19,6 +19,10 @@ from backends.model import EMPTY, Network, Node, Service, Snapshot
 from backends.state.drivers import DRIVERS
 from backends.state.wording import plural
 
+#: Returns (path, description) for the local paths that match a typed prefix and, for files, one of the suffixes, if any
+#: are given. Directories end with a slash.
+PathLister = Callable[[str, tuple[str, ...]], Sequence[tuple[str, str]]]
+
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
@@ -26,25 +30,21 @@ class Candidate:
 
     text: str
     detail: str = ""
-    """Short description."""
     more: bool = False
-    """True if the candidate is only a prefix: ``spread=``, ``web=``."""
+    """True if the candidate is only the start of a value, such as ``spread=``, and the user must type the rest."""
     creates: str = ""
-    """Network that is created first if this candidate is chosen; its name is the end of ``text``."""
+    """Name of the network to create if this candidate is chosen; ``text`` ends with this name."""
 
 
 @dataclass(frozen=True, slots=True)
 class CompletionContext:
-    """The data that candidates are drawn from."""
-
     snapshot: Snapshot = EMPTY
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
     addresses: Sequence[tuple[str, str]] = ()
     """(address, interface) pairs of the engine's host."""
     routes: Sequence[SubnetRoute] = ()
     api_version: str = ""
-    paths: Callable[[str], Sequence[tuple[str, str]]] = lambda typed: ()
-    """Returns (path, description) for local paths that match a typed prefix. Directories end with a slash."""
+    paths: PathLister = lambda typed, suffixes: ()
     subject: Service | Node | None = None
     """The service or node named in the command, for flags whose candidates depend on it."""
     is_local: bool = False
@@ -52,20 +52,19 @@ class CompletionContext:
 
 
 def candidates(source: Source, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Returns all candidates of a source, in display order."""
+    """Returns all completion candidates for a kind of value, such as image names, in display order."""
     provider = _SOURCES.get(source)
     return tuple(provider(context)) if provider is not None else ()
 
 
-def path_candidates(typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
+def path_candidates(typed: str, context: CompletionContext, suffixes: tuple[str, ...] = ()) -> tuple[Candidate, ...]:
     """Returns the full paths that match a typed prefix. Directories can be completed further."""
-    return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in context.paths(typed))
+    return tuple(Candidate(path, what, more=path.endswith("/")) for path, what in context.paths(typed, suffixes))
 
 
 def choices(flag: Flag) -> tuple[Candidate, ...]:
-    """Returns the flag's fixed choices."""
     values = flag.choices or (("true", "false") if flag.is_bool else ())
-    return tuple(Candidate(text, "the default" if text == flag.default else "") for text in values)
+    return tuple(Candidate(text, "default" if text == flag.default else "") for text in values)
 
 
 def _sorted(details: Mapping[str, str]) -> Iterator[Candidate]:
@@ -82,7 +81,7 @@ def _images(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def _networks(context: CompletionContext) -> Iterator[Candidate]:
-    """Returns the swarm's and this engine's networks, each name once."""
+    """Yields the networks of the swarm and of this engine, deduplicated by name."""
     snapshot = context.snapshot
     mine = (n for n in snapshot.networks.values() if n.is_swarm or n.node_id in ("", snapshot.node_id))
     return _sorted({n.name: _network(n) for n in mine if not n.ingress})
@@ -95,7 +94,9 @@ def service_networks(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def new_network(typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Offers to create the typed network, if it does not exist and the name is valid."""
+    """Returns a completion candidate that offers to create a network with the typed name, if the name is valid and
+    unused.
+    """
     snapshot = context.snapshot
     if not snapshot.is_manager or not is_valid_name(typed) or find_network(snapshot, typed) is not None:
         return ()
@@ -167,11 +168,11 @@ def preferences(context: CompletionContext) -> Iterator[Candidate]:
 
 
 def _volumes(context: CompletionContext) -> Iterator[Candidate]:
-    where: dict[str, set[str]] = {}
+    nodes_by_volume: dict[str, set[str]] = {}
     for volume in context.snapshot.volumes.values():
         node = context.snapshot.nodes.get(volume.node_id)
-        where.setdefault(volume.name, set()).add(node.name if node is not None else "")
-    return _sorted({name: f"on {', '.join(sorted(on))}" if any(on) else "" for name, on in where.items()})
+        nodes_by_volume.setdefault(volume.name, set()).add(node.name if node is not None else "")
+    return _sorted({name: f"on {', '.join(sorted(on))}" if any(on) else "" for name, on in nodes_by_volume.items()})
 
 
 def _plugins(
@@ -193,13 +194,13 @@ def _plugins(
 
 def _subnets(context: CompletionContext) -> Iterator[Candidate]:
     used = used_subnets(context.snapshot, context.routes)
-    for overlay, what in ((True, "free, for overlays"), (False, "free, for bridges")):
+    for overlay, detail in ((True, "free for overlays"), (False, "free for bridges")):
         for subnet in free_subnets(used, pools(context.snapshot, overlay), 3):
-            yield Candidate(subnet, what)
+            yield Candidate(subnet, detail)
 
 
 def removable(name: str, subject: Service | Node, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Returns the values that a flag such as ``env-rm`` (``name`` is ``env``) can remove from a service or node."""
+    """Returns the values that ``--<name>-rm``, such as ``--env-rm``, can remove from a service or node."""
     return tuple(Candidate(text, detail) for text, detail in _removable(name, subject, context) if text)
 
 

@@ -1,7 +1,5 @@
-"""Determines what a cleanup removes.
-
-Uses the planners of the prune commands and the ``pruneFilters`` in docker's ``config.json``, so it never removes or
-promises more than those commands would.
+"""Determines what a cleanup removes. Uses the planners of the prune commands and the ``pruneFilters`` in docker's
+``config.json``, so it never lists or removes more than those commands would.
 """
 
 from __future__ import annotations
@@ -31,7 +29,7 @@ _ALL_IMAGES = ImagePrune(options=OptionSet.of(ImagePrune.flags, {"all": ["true"]
 
 @dataclass(frozen=True, slots=True)
 class CleanUp:
-    """What ``container prune``, ``image prune --all`` and ``builder prune --all`` remove on one node."""
+    """The objects that ``container prune``, ``image prune --all`` and ``builder prune --all`` remove on one node."""
 
     containers: frozenset[str] = frozenset()
     images: frozenset[str] = frozenset()
@@ -42,14 +40,14 @@ class CleanUp:
     filters: tuple[str, ...] = ()
     """The ``pruneFilters`` that apply."""
     refusal: str = ""
-    """Reason why nothing is removed, as a sentence fragment."""
+    """Reason why the cleanup cannot run, as a sentence fragment; empty if it can."""
 
 
 async def plan_clean_up(cluster: Cluster, node_id: str) -> CleanUp:
     """Plans the cleanup of a node without changing anything. Raises ``BackendError``."""
     engine, env = await cluster.engine_at(node_id), CommandEnvironment()
     changer = Changer(cluster, Journal(None), node_id=node_id, node_engine=None if engine is cluster.engine else engine)
-    snapshot = await changer.survey(_ALL_IMAGES)
+    snapshot = await changer.fetch_snapshot(_ALL_IMAGES)
     try:
         containers, _ = await complete(ContainerPrune(), snapshot, engine, env)
         builder, _ = await complete(BuilderPrune(), snapshot, engine, env)
@@ -80,7 +78,7 @@ def _prunable_images(snapshot: Snapshot) -> set[str]:
     request = with_default_filters(_ALL_IMAGES, os.environ)
     request.validate(snapshot)
     if images.needs_engine(request, snapshot):
-        reason = "docker's pruneFilters have until, and only the engine knows when an image was pulled"
+        reason = "docker's pruneFilters include an until filter, and only the engine knows when an image was pulled"
         raise refuse(reason, "filter", "use :docker image prune --all")
     specs = images.service_images(snapshot)
     return {image.id for image in images.selected(request, snapshot) if not images.reason_to_keep(image, specs)}

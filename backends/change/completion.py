@@ -1,4 +1,4 @@
-"""Completion of docker commands that change something."""
+"""Tab completion for docker commands that change something, such as ``service update``."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from backends.change.candidates import (
     removable,
     service_networks,
 )
-from backends.change.cli.environment import newer
+from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Source
 from backends.change.cli.pflags import Parsed, read_partial_flags
@@ -33,9 +33,9 @@ from backends.model import Node, Service, Snapshot
 
 @dataclass(frozen=True, slots=True)
 class Completion:
-    """Candidates that replace the text between ``start`` and ``end`` of the line.
+    """Completion candidates that replace the text between ``start`` and ``end`` of the command line.
 
-    Each is a whole word, shell-quoted. A space follows it unless ``more`` is set.
+    Each candidate is a whole argument, shell-quoted. A space is inserted after it unless its ``more`` is set.
     """
 
     start: int
@@ -85,13 +85,13 @@ def complete(text: str, cursor: int, context: CompletionContext) -> Completion:
 
 
 def _subject(words: Sequence[str], snapshot: Snapshot) -> Service | Node | None:
-    """Finds the service or node that the command names."""
+    """Returns the service or node that the command refers to."""
     objects: Iterable[Service | Node] = (snapshot.services if "service" in words[:3] else snapshot.nodes).values()
     return next((thing for thing in objects if thing.name in words[2:] or thing.id in words[2:]), None)
 
 
 def _words(head: str) -> tuple[Word, ...] | None:
-    """Splits the line so far into words, closing an unterminated quote."""
+    """Splits the text before the cursor into tokens, tolerating an unterminated quote."""
     for closing in ("", "'", '"'):
         words = line_words(head + closing)
         if not isinstance(words, FlagError):
@@ -123,7 +123,7 @@ def _complete_word(before: tuple[Word, ...], typed: str, context: CompletionCont
 def _flags(verb: AnyVerb, given: Container[str], context: CompletionContext) -> Iterator[Candidate]:
     """Yields the flags that can still be added and that the engine supports."""
     for flag in verb.table.values():
-        if (flag.repeatable or flag.name not in given) and not newer(flag.since, context.api_version):
+        if (flag.repeatable or flag.name not in given) and not requires_newer_api(flag.since, context.api_version):
             yield Candidate(f"--{flag.name}", flag.help)
 
 
@@ -154,7 +154,7 @@ def _replicas(name: str, context: CompletionContext) -> str:
 
 
 def _value(flag: Flag, prefix: str, typed: str, context: CompletionContext) -> Completion:
-    """Completes a flag's value. ``prefix`` is the part of the word before the value: ``--network=``."""
+    """Completes a flag's value. ``prefix`` is the part of the argument before the value, such as ``--network=``."""
     _, part, _, source, _ = _split_value(flag, typed, context)
     prefixed = ((c, prefix + c.text) for c in value_candidates(flag, typed, context))
     quoted = ((c, text, quoting.quote(text)) for c, text in prefixed)
@@ -165,7 +165,10 @@ def _value(flag: Flag, prefix: str, typed: str, context: CompletionContext) -> C
 def _split_value(
     flag: Flag, typed: str, context: CompletionContext
 ) -> tuple[str, str, Iterable[Candidate], Source, bool]:
-    """Returns (finished prefix, typed last part, candidates for that part, their source, whether more follows)."""
+    """Splits a partly typed flag value, such as ``type=bind,source=/ho``, for completion.
+
+    Returns (text before the part being typed, that part, its candidates, their source, whether more fields may follow).
+    """
     keys = _FIELDS.get(flag.type.name)
     done, comma, field = typed.rpartition(",")
     key, equals, value = field.partition("=")
@@ -188,7 +191,7 @@ def _split_value(
 
 
 def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
-    """Completes a flag's value in a form field. Returns whole values, unquoted."""
+    """Returns completion candidates for a flag's value in a form field. Each is the whole value, unquoted."""
     prefix, rest, options, source, more = _split_value(flag, typed, context)
     existing = tuple(Candidate(prefix + c.text, c.detail, c.more or more) for c in _matching(rest, options, source))
     return (*existing, *_new_network_candidates(flag, prefix, rest, source, context))
@@ -197,14 +200,16 @@ def value_candidates(flag: Flag, typed: str, context: CompletionContext) -> tupl
 def _new_network_candidates(
     flag: Flag, prefix: str, typed: str, source: Source, context: CompletionContext
 ) -> Iterator[Candidate]:
-    """Offers to create the typed network; listed below the existing ones."""
+    """Yields a candidate that creates the typed network; it is listed below the existing networks."""
     if flag.type is NETWORK and source is Source.NETWORK and not flag.name.endswith("-rm"):
         for candidate in new_network(typed, context):
             yield replace(candidate, text=prefix + candidate.text)
 
 
 def _mount_types(flag: Flag) -> tuple[str, ...]:
-    """Only containers can mount an image. Service flags are recognized by their ``part`` of the spec."""
+    """Returns the values that ``type=`` can have in a ``--mount`` flag. ``image`` is offered for containers but not for
+    services, whose flags have ``Flag.part`` set.
+    """
     return MOUNT_TYPES if flag.part is not None else (*MOUNT_TYPES, "image")
 
 
@@ -225,18 +230,21 @@ def _plain(flag: Flag, typed: str, context: CompletionContext) -> Iterable[Candi
 def _source_candidates(flag: Flag, source: Source, typed: str, context: CompletionContext) -> Iterable[Candidate]:
     if source is Source.FILE:
         # The source of a bind mount is a path on the host that runs the task.
-        return path_candidates(typed, context) if context.is_local or flag.type.name != "mount" else ()
+        return path_candidates(typed, context, flag.suffixes) if context.is_local or flag.type.name != "mount" else ()
     return service_networks(context) if flag.type is NETWORK else candidates(source, context)
 
 
 def _completion(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> Completion:
-    """Returns the candidates that start with the typed text, then those that contain it."""
+    """Builds a ``Completion`` of the matching candidates: prefix matches first, then substring matches."""
     matches = _matching(typed, options, source)
     return Completion(0, 0, tuple(replace(c, text=quoting.quote(c.text)) for c in matches))
 
 
 def _matching(typed: str, options: Iterable[Candidate], source: Source = Source.NONE) -> list[Candidate]:
-    """Filters and ranks candidates. Paths are already filtered, and their prefix (``~/``) may have been expanded."""
+    """Returns the candidates that contain the typed text, prefix matches first.
+
+    File paths are returned as they are: they are already filtered, and a typed ``~/`` may have been expanded.
+    """
     if source is Source.FILE:
         return list(options)
     needle = typed.lower()

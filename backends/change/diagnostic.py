@@ -9,19 +9,17 @@ from backends.change.cli.flag_error import FlagError
 
 
 class Severity(IntEnum):
-    """Severity of a diagnostic; higher is worse."""
-
     NOTE = 1
     """Informational; nothing is wrong."""
     WARNING = 2
-    """The engine would accept it, but it may be unintended."""
+    """The engine would accept the request, but the result may be unintended."""
     ERROR = 3
-    """The engine would reject it, or accept it and never run it."""
+    """The engine would reject the request, or accept it but never run it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Diagnostic:
-    """A message about one flag or argument."""
+    """An error, warning or note about one flag or argument of a docker command."""
 
     message: str
     flag: str = ""
@@ -30,7 +28,7 @@ class Diagnostic:
     instead: str = ""
     """The suggested fix, as a sentence fragment."""
     key: str = ""
-    """The KEY of the affected KEY=VALUE, if the flag has several."""
+    """For a repeatable ``KEY=VALUE`` flag such as ``--opt``, the key that the message is about."""
 
 
 def error(message: str, flag: str = "", instead: str = "", key: str = "") -> Diagnostic:
@@ -55,5 +53,4 @@ def format_diagnostic(problem: Diagnostic | FlagError) -> str:
 
 
 def as_diagnostic(flag_error: FlagError) -> Diagnostic:
-    """Converts a command-line error to a diagnostic."""
     return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.instead)

@@ -1,4 +1,4 @@
-"""The docker command that creates a service, container, network or volume like an existing one."""
+"""Builds the docker command that recreates an existing service, container, network or volume."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ _LAST_API_WITH_MAC = (1, 51)
 
 @dataclass(frozen=True, slots=True)
 class EquivalentRequest:
-    """A request that recreates an object."""
+    """The docker command that would recreate an existing service, container, network or volume."""
 
     request: Request
     omitted: tuple[str, ...]
-    """Settings of the object that the request does not express."""
+    """Settings of the existing object that the command cannot reproduce."""
 
 
 async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True) -> EquivalentRequest:
     """Builds the request that recreates an object. Raises ``BackendError``.
 
-    Services and containers are read from their engine; networks and volumes come from the snapshot. With ``addresses``,
-    a container keeps its static addresses.
+    Services and containers are fetched from their engine; networks and volumes come from the snapshot. With
+    ``addresses``, a container keeps its static addresses.
     """
     if key.kind in (Kind.NETWORK, Kind.VOLUME):
         network, volume = cluster.snapshot.networks.get(key.id), cluster.snapshot.volumes.get(key.id)
@@ -41,7 +41,7 @@ async def read_equivalent(cluster: Cluster, key: Key, *, addresses: bool = True)
             return EquivalentRequest(recreate_request(network), ())
         if volume is not None:
             return EquivalentRequest(recreate_volume_request(volume), ())
-        raise NotFound(f"The {key.kind} is gone.", status=404)
+        raise NotFound(f"The {key.kind} no longer exists.", status=404)
     if key.kind is Kind.SERVICE:
         service = await cluster.engine.call("GET", f"/services/{segment(key.id)}{query(insertDefaults='false')}")
         spec, networks = as_object(nested(service, "Spec")), edit.network_names(cluster.snapshot)

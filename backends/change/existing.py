@@ -16,7 +16,7 @@ _VALUE_WIDTH = 40
 
 
 def network_differences(existing: Spec, wanted: Spec) -> list[str]:
-    """Compares a listed network with the body that would create it, ignoring the engine's defaults."""
+    """Returns the differences between an existing network and a create request body, ignoring the engine's defaults."""
     differences = [
         f"{key.lower()} {str(not wanted.get(key)).lower()} instead of {str(bool(wanted.get(key))).lower()}"
         for key in ("Internal", "Attachable")
@@ -39,7 +39,7 @@ def network_differences(existing: Spec, wanted: Spec) -> list[str]:
 
 
 def volume_differences(existing: Spec, wanted: Spec) -> list[str]:
-    """Compares an inspected volume with the ``VolumeOptions`` of a mount."""
+    """Returns the differences between an inspected volume and a mount's ``VolumeOptions``."""
     labels = {key: value for key, value in as_object(wanted.get("Labels")).items() if key != STACK_LABEL}
     differences: list[str] = []
     # A mount without a driver accepts any volume of that name; a stack's own volume is declared in full.
@@ -59,7 +59,9 @@ def _driver(noun: str, name: str, wanted: str) -> list[str]:
 
 
 def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> Iterator[str]:
-    """Yields the differences between two maps. An extra entry counts only if its key is in ``removable``."""
+    """Describes each difference between existing and wanted labels or options. A key that is only in ``existing`` is
+    reported only if it is in ``removable``.
+    """
     for key in sorted(wanted.keys() | removable):
         if key not in existing:
             yield f"no {noun} {key}"
@@ -68,7 +70,7 @@ def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str]) -> It
         elif existing[key] != wanted[key]:
             old, new = (redacted_value(key, str(entries[key])) for entries in (existing, wanted))
             old, new = truncate_at_difference(old, new, _VALUE_WIDTH)
-            yield f'{noun} {key} "{old}" instead of "{new}"' if old != new else f"another secret in {noun} {key}"
+            yield f'{noun} {key} "{old}" instead of "{new}"' if old != new else f"a different secret in {noun} {key}"
 
 
 def _subnets(network: Spec) -> Sequence[str]:

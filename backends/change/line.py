@@ -8,13 +8,13 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from backends import quoting
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.pflags import Parsed, read_flags
 from backends.change.cli.secrets import without_secret
 from backends.change.cli.words import Word, first_command, line_words, words_from_argv
-from backends.change.request import Request, Several
+from backends.change.request import Request, RequestSequence
 from backends.change.verb import SHORT
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verb_of, verbs_of
 from backends.redaction import redacted_arguments
@@ -45,21 +45,23 @@ def parse_words(words: Sequence[str], env: CommandEnvironment | None = None) -> 
 
 
 def is_change(text: str) -> bool:
-    """Returns whether a line is a change command, valid or not."""
+    """Returns whether a command line starts with a docker subcommand that changes something, even if its flags are
+    invalid.
+    """
     rest = docker_words(first_command(text))
     return not isinstance(rest, FlagError) and verb_named(*(word.text for word in rest[:2])) is not None
 
 
 def render(request: Request) -> str:
     """Returns a request's docker command; ``parse_line`` is the inverse."""
-    if isinstance(request, Several):
+    if isinstance(request, RequestSequence):
         return " && ".join(map(render, (*request.parts, *request.last)))
     return quoting.join(rendered_words(request))
 
 
 def redacted_line(request: Request) -> str:
-    """The docker command of a request with ``***`` in place of its secrets."""
-    if isinstance(request, Several):
+    """Returns a request's docker command with ``***`` in place of its secrets."""
+    if isinstance(request, RequestSequence):
         return " && ".join(map(redacted_line, (*request.parts, *request.last)))
     return quoting.join(rendered_words(request, secrets=False))
 
@@ -67,8 +69,8 @@ def redacted_line(request: Request) -> str:
 def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]:
     """Returns a request's docker command as an argument list."""
     verb = verb_of(request)
-    where = ("-H", f"{_SSH}{request.node}") if request.node else ()
-    words = ["docker", *where, *verb.short_name.split()]
+    host_option = ("-H", f"{_SSH}{request.node}") if request.node else ()
+    words = ["docker", *host_option, *verb.short_name.split()]
     entrypoint = request.options.text("entrypoint")
     for name, values in request.options.items:
         flag = verb.table[name]
@@ -118,9 +120,9 @@ def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request |
 
 
 def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None) -> tuple[FlagError, ...]:
-    """Returns errors for flags and commands that the engine's API version lacks, worded as in the CLI."""
+    """Returns the CLI's errors for flags and commands that the engine's API version does not support."""
     version = env.api_version if env is not None else ""
-    if newer(verb.since, version):
+    if requires_newer_api(verb.since, version):
         message = (
             f"docker {verb.name} requires API version {verb.since}, but the Docker daemon API version is {version}"
         )
@@ -128,15 +130,19 @@ def version_errors(verb: AnyVerb, parsed: Parsed, env: CommandEnvironment | None
     errors = []
     for name in sorted(parsed.values):
         flag = verb.table[name]
-        if newer(flag.since, version):
+        if requires_newer_api(flag.since, version):
             position = parsed.value_words[name][-1]
             message = f'"--{name}" requires API version {flag.since}, {_BUT} {version}'
-            errors.append(FlagError(message, name, position.start, position.end, "leave it out, or use a newer engine"))
+            errors.append(FlagError(message, name, position.start, position.end, "omit it, or use a newer engine"))
     return tuple(errors)
 
 
 def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
-    """Returns the words after ``sudo`` and ``docker``, both of which are optional."""
+    """Strips an optional leading ``sudo``, ``docker`` and ``-H ssh://NODE`` from a command's tokens.
+
+    A short form after ``docker`` is expanded: ``docker stop`` becomes ``container stop``. Returns an error for other
+    global options and for variable assignments.
+    """
     rest = list(words)
     if rest and rest[0].text.startswith(":") and len(rest[0].text) > 1:
         rest[0] = replace(rest[0], text=rest[0].text[1:], start=rest[0].start + 1)
@@ -153,17 +159,17 @@ def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
             "",
             rest[0].start,
             rest[0].end,
-            "choose the engine with :ctx, and leave it out",
+            "remove it and select the engine with :ctx",
         )
     if rest and rest[0].text.rpartition("/")[2] == "docker":
         rest = _expand_shorthand(rest[1 + _engine(words)[1] :])
         if rest and rest[0].text.startswith("-"):
             return FlagError(
-                f"The engine is chosen with :ctx, not with {rest[0].text.partition('=')[0]}.",
+                f"The engine is selected with :ctx, not with {rest[0].text.partition('=')[0]}.",
                 "",
                 rest[0].start,
                 rest[0].end,
-                "leave it out",
+                "remove it",
             )
     return tuple(rest)
 
@@ -175,7 +181,9 @@ def _expand_shorthand(words: Sequence[Word]) -> list[Word]:
 
 
 def _engine(words: Sequence[Word]) -> tuple[str, int]:
-    """Returns the node selected by ``docker -H ssh://NODE``, and the number of words that the option takes."""
+    """Returns the node selected by ``docker -H ssh://NODE`` and the number of tokens that the option takes; ``("", 0)``
+    without the option.
+    """
     at = next((n + 1 for n, word in enumerate(words) if word.text.rpartition("/")[2] == "docker"), len(words))
     if at > 1 and words[0].text != "sudo":
         return "", 0
@@ -189,7 +197,7 @@ def _engine(words: Sequence[Word]) -> tuple[str, int]:
 
 def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     if not words:
-        return FlagError("A command is needed.", instead="docker service create …, network create …, swarm init …")
+        return FlagError("A command is required.", instead="docker service create …, network create …, swarm init …")
     noun, name = words[0], words[1].text if len(words) > 1 else ""
     verb = verb_named(noun.text, name)
     if verb is not None:
@@ -207,7 +215,7 @@ def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     verbs = sorted({verb.words[1] for verb in verbs_of(noun.text).values()})
     one_of = f"one of {', '.join(verbs)}"
     if not name or name.startswith("-"):
-        return FlagError(f"docker {noun.text} needs a verb.", "", noun.start, noun.end, one_of)
+        return FlagError(f"docker {noun.text} requires a subcommand.", "", noun.start, noun.end, one_of)
     near = get_close_matches(name, verbs, n=1)
     instead = f"did you mean {near[0]}?" if near else one_of
     return FlagError(f"docker: unknown command: docker {noun.text} {name}", "", words[1].start, words[1].end, instead)

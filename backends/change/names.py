@@ -1,7 +1,7 @@
-"""Resolves objects by name, ID or ID prefix, and validates the names of new objects. Pure.
+"""Resolves Docker objects by name, ID or ID prefix, and validates the names of new objects. Does no I/O.
 
-A name takes precedence over an ID prefix. Networks and containers on different nodes can share a name: the one on the
-engine's own node, or the swarm's, is chosen. If there is no such object, the name is ambiguous.
+A name takes precedence over an ID prefix. Networks and containers on different nodes can share a name, which then
+resolves to the swarm-scoped object or the one on the engine's own node. If neither exists, the name is ambiguous.
 """
 
 from __future__ import annotations
@@ -28,7 +28,9 @@ _Object = TypeVar("_Object", bound=Findable)
 
 
 def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
-    """Returns the objects with that ID or name, else those with that ID prefix. An image has several names."""
+    """Returns the objects whose ID or name is ``text``, or else those whose ID starts with ``text``. An image matches
+    by any of its tags and digests.
+    """
     candidates, names = list(objects), {text, with_tag(text)}
     matches = [thing for thing in candidates if thing.id == text]
     matches = matches or [
@@ -64,7 +66,7 @@ def find(snapshot: Snapshot, kind: Kind, text: str) -> Findable | None:
 
 
 def _finder(kind: Kind, cls: type[_Object]) -> Callable[[Snapshot, str], _Object | None]:
-    """Returns a typed ``find`` for one kind."""
+    """Returns a version of ``find`` for one kind of object, with a precise return type."""
 
     def finder(snapshot: Snapshot, text: str) -> _Object | None:
         match = find(snapshot, kind, text)
@@ -79,13 +81,15 @@ find_volume, find_image = _finder(Kind.VOLUME, Volume), _finder(Kind.IMAGE, Imag
 
 
 def unlisted_nodes(snapshot: Snapshot, kind: Kind) -> list[str]:
-    """Returns the names of the other nodes whose containers, volumes or images have not been listed."""
+    """Returns the names of the other nodes from which the objects of ``kind`` (containers, volumes or images) have not
+    been fetched.
+    """
     others = (node for node in snapshot.nodes.values() if node.id != snapshot.node_id)
     return sorted(node.name for node in others if (kind, node.id) not in snapshot.listed_on)
 
 
 def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
-    """Returns the ID of the node that has these containers, volumes or images; ``None`` if a name is unknown.
+    """Returns the ID of the node that has the named containers, volumes or images; ``None`` if a name is unknown.
 
     Raises ``BadCommand`` if a name exists, or may exist, on several nodes, or if the objects are on different nodes.
     """
@@ -97,40 +101,42 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
         nodes = {getattr(thing, "node_id", "") for thing in matches}
         hosts = sorted(snapshot.nodes[id].name if id in snapshot.nodes else id[:12] for id in nodes)
         if len(nodes) > 1:
-            where = f"choose one with --node {hosts[0]}, or by its row in the list"
-            raise refuse(f"{len(nodes)} nodes have {article} {kind} {name}: {listing(hosts, 10)}", kind.upper(), where)
+            hint = f"choose one with --node {hosts[0]}, or select it in the list"
+            raise refuse(f"{len(nodes)} nodes have {article} {kind} {name}: {listing(hosts, 10)}", kind.upper(), hint)
         if not nodes and not unlisted:
             return None
         # IDs and task names are unique. As in docker, an object on the connected engine takes precedence.
         own = snapshot.node_id in nodes
         sure = own or any(thing.name != name or getattr(thing, "task_id", "") for thing in matches)
         if unlisted and not sure:
-            where = f"--node {hosts[0]} chooses that one" if hosts else "start its engine, or check the name"
-            message = f"{unlisted} could not be asked, and may have {article} {kind} {name}{' too' if hosts else ''}"
-            raise refuse(message, kind.upper(), where)
+            hint = f"use --node {hosts[0]} to select that one" if hosts else "start its engine, or check the name"
+            message = f"{unlisted} could not be queried and may have {article} {kind} {name}{' too' if hosts else ''}"
+            raise refuse(message, kind.upper(), hint)
         locations[nodes.pop()] = f"{name} is on {hosts[0]}"
     if len(locations) > 1:
-        raise refuse(listing(list(locations.values())), kind.upper(), "one command for each node")
+        raise refuse(listing(list(locations.values())), kind.upper(), "run one command per node")
     return next(iter(locations), None)
 
 
 def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnostic:
-    """Returns the error for an unknown or ambiguous name. The latter lists the matching IDs."""
+    """Returns the error for an unknown or ambiguous name. For an ambiguous name, it lists the matching IDs."""
     several = matching(snapshot, kind, text)
     if several:
-        named = any(one.name == text for one in several)
-        message = f"{len(several)} {kind}s are called {text}" if named else f"{len(several)} IDs begin with {text}"
-        ids = " or ".join(f"{one.id[:12]} ({_distinguishing_detail(one, snapshot)})" for one in several[:4])
-        return error(f"{message}.", flag, f"give the ID: {ids}")
+        named = any(item.name == text for item in several)
+        message = f"{len(several)} {kind}s are named {text}" if named else f"{len(several)} IDs start with {text}"
+        ids = " or ".join(f"{item.id[:12]} ({_distinguishing_detail(item, snapshot)})" for item in several[:4])
+        return error(f"{message}.", flag, f"use the ID: {ids}")
     objects: Sequence[Findable] = tuple(getattr(snapshot, f"{kind}s").values())
     if kind is Kind.CONTAINER:
-        own = (one.name for one in objects if getattr(one, "node_id", "") in ("", snapshot.node_id))
+        own = (item.name for item in objects if getattr(item, "node_id", "") in ("", snapshot.node_id))
         return error(f"No such container: {text}", flag, did_you_mean(text, own))
-    return error(f"{kind} {text} not found", flag, did_you_mean(text, (one.name for one in objects)))
+    return error(f"{kind} {text} not found", flag, did_you_mean(text, (item.name for item in objects)))
 
 
 def unknown(names: Iterable[str], snapshot: Snapshot, kind: Kind) -> Iterator[Diagnostic]:
-    """Yields an error for each name that does not resolve, once that kind has been listed."""
+    """Yields an error for each name that is unknown or ambiguous. Yields nothing if the objects of ``kind`` have not
+    been fetched yet.
+    """
     for name in names if kind in snapshot.listed else ():
         if find(snapshot, kind, name) is None:
             yield not_found(snapshot, kind, name, kind.name)
@@ -143,10 +149,10 @@ def _distinguishing_detail(obj: Findable, snapshot: Snapshot) -> str:
     if isinstance(obj, Service | Secret | Config):
         return obj.name
     node = snapshot.nodes.get(obj.node_id)
-    where = f"on {node.name}" if node is not None else "here"
+    location = f"on {node.name}" if node is not None else "here"
     if isinstance(obj, Container | Volume | Image):
-        return where
-    return f"{obj.driver} of the swarm" if obj.is_swarm else f"{obj.driver} {where}"
+        return location
+    return f"{obj.driver} of the swarm" if obj.is_swarm else f"{obj.driver} {location}"
 
 
 def check_name(name: str, flag: str) -> Iterator[Diagnostic]:

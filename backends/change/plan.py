@@ -1,4 +1,6 @@
-"""Plans: a request is compiled, checked and described before anything is sent."""
+"""Builds the plan for a docker command: its API calls, warnings and predicted effects, shown to the user before
+anything is sent.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,7 @@ from backends.api import Json
 from backends.change.cli.check_values import check_values
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.cli.secrets import lacks_secret
+from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, Severity, format_diagnostic
 from backends.change.line import redacted_line, render
 from backends.change.network.subnets import SubnetRoute
@@ -32,39 +34,41 @@ class ConfirmationLevel(IntEnum):
     """How much confirmation a change needs."""
 
     DO = 0
-    """No confirmation: it only adds."""
+    """No confirmation; for purely additive changes."""
     ASK = 1
-    """A one-line prompt: it stops or restarts tasks."""
+    """A one-line prompt; for changes that stop or restart tasks."""
     CONFIRM = 2
-    """The full plan, with Cancel as the default: it may lose data or quorum."""
+    """The full plan, with Cancel as the default; for changes that may lose data or quorum."""
     REFUSE = 3
-    """Refused as fatal or impossible; only a typed confirmation overrides that."""
+    """The change is refused because it is invalid or would break the swarm. If it is valid, the user can still force it
+    by typing ``Plan.confirmation_text``.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan(PlanSummary):
-    """A change as shown to the user: its summary and everything that will be sent."""
+    """A change as shown to the user: its summary and the API calls that will be sent."""
 
     request: Request
     command: str
     """The equivalent docker command."""
     findings: tuple[Diagnostic, ...] = ()
     warnings: tuple[str, ...] = ()
-    """Warnings that the CLI prints or suppresses."""
+    """Warnings collected while the API calls were built, such as that a node is already a manager."""
     compiled: Compiled | None = None
-    """The calls to send; ``None`` in a preview."""
+    """The API calls to send; ``None`` in a preview, which is built without querying the engine."""
     undo: Undo = field(default_factory=Undo)
-    """How to revert the change; empty in a preview."""
+    """How to revert the change; empty in a preview, which is built without querying the engine."""
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """All summary lines, including changed values."""
-        of_services = (f"{one.name} {value.message}" for one in self.services for value in one.values)
+        """The sentences that describe the change, followed by one for each changed value."""
+        of_services = (f"{service.name} {value.message}" for service in self.services for value in service.values)
         return (*self.main, *(value.message for value in self.values), *of_services)
 
     @property
     def message(self) -> str:
-        """All summary lines joined into one text."""
+        """The description of the change as one paragraph, or its title if there is no description."""
         return " ".join(self.lines) or f"{self.title}."
 
     @property
@@ -82,16 +86,17 @@ class Plan(PlanSummary):
 
     @property
     def confirmation_text(self) -> str:
-        """The text to type to confirm a fatal change or one in a production context.
+        """The text that the user must type to confirm a change that would lose the quorum, or any change in a
+        production context.
 
-        This is the object's name, or the verb if there is not exactly one object.
+        This is the object's name, or the subcommand (such as ``prune``) if there is not exactly one object.
         """
         names = self.request.subjects
         return names[0] if len(names) == 1 else verb_of(self.request).words[-1]
 
     @property
     def fatal(self) -> bool:
-        """True if the swarm would lose its quorum. Such a plan needs ``confirmation_text`` to be typed."""
+        """True if the swarm would lose its quorum. The user must then type ``confirmation_text`` to proceed."""
         return self.refusal is not None
 
     @property
@@ -101,12 +106,12 @@ class Plan(PlanSummary):
 
     @property
     def effects(self) -> tuple[PredictedEffect, ...]:
-        """The prediction; empty in a preview."""
+        """What the change is predicted to create, stop or remove; empty if the engine has not been queried."""
         return self.compiled.effects if self.compiled is not None else ()
 
     @property
     def danger(self) -> Danger:
-        """The risk level, which follows from the prediction alone."""
+        """The risk level, derived only from the predicted effects."""
         return danger_of(self.effects)
 
     @property
@@ -122,7 +127,7 @@ class Plan(PlanSummary):
 
     @property
     def steps(self) -> tuple[ApiCall, ...]:
-        """Lookups and writes; empty in a preview."""
+        """All API calls of the change, both read-only and modifying; empty if the engine has not been queried."""
         return self.compiled.steps if self.compiled is not None else ()
 
     @property
@@ -140,7 +145,8 @@ async def plan(
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
 ) -> Plan | tuple[FlagError, ...]:
-    """Plans a request using read-only lookups, or returns the errors that the CLI would report before sending.
+    """Builds the plan for a docker command, sending only read-only queries to the engine. Returns errors instead if the
+    docker CLI would reject the command.
 
     Raises ``BackendError`` if the engine cannot be queried.
     """
@@ -160,7 +166,9 @@ async def plan(
 
 
 async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None) -> Plan:
-    """Predicts the effects of compiled writes and describes them. Raises ``BackendError``."""
+    """Builds the plan for a request whose API calls are already known, predicting their effects. Raises
+    ``BackendError``.
+    """
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
     return preview(compiled.request, inspector.snapshot, compiled, env=env)
 
@@ -168,7 +176,7 @@ async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironm
 def preview(
     request: Request, snapshot: Snapshot, compiled: Compiled | None = None, *, env: CommandEnvironment | None = None
 ) -> Plan:
-    """Builds a plan from the snapshot, and from ``compiled`` if the engine has been queried."""
+    """Builds a plan without any I/O. Without ``compiled``, the plan has no API calls, predicted effects or undo."""
     env, verb = env or CommandEnvironment(environ={}), verb_of(request)
     pairs: list[tuple[Spec | None, Spec | None]] = [
         (t.before, t.after)
@@ -192,7 +200,7 @@ def preview(
     facts = list(description.facts)
     if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
         # This describes the behavior of ``run/send.py``.
-        facts.append(("together", "if one is refused, the others are still done"))
+        facts.append(("together", "if one is rejected, the others are still applied"))
     if undo_command or undo.note:
         facts.append(("undo", "; ".join(filter(None, (undo_command, undo.note)))))
     cautions = (*summary.warnings(effects, moves=description.drain is None), *description.cautions)
@@ -209,28 +217,29 @@ def preview(
 
 
 def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
-    """Restricts an undo so that it does not promise to restore what the prediction says is lost."""
+    """Removes or qualifies an undo command that could not restore everything, such as the data in deleted anonymous
+    volumes.
+    """
     if effects and all(effect.missing for effect in effects):
         return Undo()
     kinds = {effect.kind for effect in effects if effect.certain}
     if {"container", "task"} <= kinds:
-        return Undo(note="none: the swarm does not take a task's container back")
+        return Undo(note="none: the swarm does not reuse a task's container")
     if undo.request is None:
         lost = summary.lost_volumes(effects) and not undo.note.startswith("none")
-        return Undo(note="none: the data in anonymous volumes does not come back") if lost else undo
+        return Undo(note="none: the data in anonymous volumes is not restored") if lost else undo
     if any((e.action, e.kind, e.certain) == (Action.REMOVE, "container", True) for e in effects):
         return Undo(note="none: the container is removed")
     if summary.lost_volumes(effects):
-        return replace(
-            undo, note="; ".join(filter(None, (undo.note, "the data in anonymous volumes does not come back")))
-        )
+        return replace(undo, note="; ".join(filter(None, (undo.note, "the data in anonymous volumes is not restored"))))
     return undo
 
 
 async def compile_request(
     request: Request, lookup: Lookup, env: CommandEnvironment | None = None
 ) -> Compiled | tuple[FlagError, ...]:
-    """Compiles a request into the API calls that the docker CLI makes for the same command. Only performs lookups.
+    """Translates a request into the API calls that the docker CLI makes for the same command. Read-only calls are sent;
+    the others are only recorded.
 
     Raises ``BackendError`` if the engine cannot be queried.
     """
@@ -253,8 +262,8 @@ def check(
 ) -> tuple[Diagnostic, ...]:
     """Returns the diagnostics of a request, most severe first.
 
-    For a service update, ``before`` and ``after`` are its specs; existing problems are omitted. ``routes`` are those of
-    all reachable nodes. Without ``env``, no files or environment variables are read.
+    For a service update, ``before`` and ``after`` are the old and new specs, and pre-existing problems are omitted.
+    ``routes`` are the routes of all reachable nodes. Without ``env``, no files or environment variables are read.
     """
     env = env or CommandEnvironment(environ={})
     context = CheckContext(env, routes, before, after)
@@ -270,9 +279,11 @@ def _general(request: Request, env: CommandEnvironment) -> Iterator[Diagnostic]:
 
 
 def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
-    """Yields an error for each secret that was redacted in the journal or a draft."""
+    """Yields an error for each value that still has ``***`` in place of a secret, as in a command reused from the
+    journal or a saved draft.
+    """
     table = verb_of(request).table
     values = [(name, value, table[name]) for name, texts in request.options.items for value in texts]
     for name, value, flag in (*values, ("args", " ".join(request.arguments), None)):
-        if lacks_secret(value, flag, request.options.text("entrypoint")):
-            yield Diagnostic("The secret was left out: type it in place of ***.", name, Severity.ERROR)
+        if has_redacted_secret(value, flag, request.options.text("entrypoint")):
+            yield Diagnostic("The secret was not saved: type it in place of ***.", name, Severity.ERROR)

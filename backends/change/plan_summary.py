@@ -1,4 +1,4 @@
-"""The title, text and undo that each verb contributes to its plan."""
+"""Types that describe a change to the user: its title, explanation, changed values and undo command."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from enum import StrEnum
 
 from backends.change.node.drain import Drain
 from backends.change.node.quorum import QuorumChange
-from backends.change.request import Request, Several
+from backends.change.request import Request, RequestSequence
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,46 +19,46 @@ class PlanRefusal:
 
 
 class Effect(StrEnum):
-    """Effect of a changed value on running tasks."""
+    """How changing one setting of a service affects its running tasks."""
 
     NONE = "keeps tasks"
-    MOVES = "moves tasks that no longer fit"
+    MOVES = "moves tasks off unsuitable nodes"
     RESTARTS = "restarts tasks"
 
 
 @dataclass(frozen=True, slots=True)
 class ChangedValue:
-    """A changed value of a service, formatted for display."""
+    """A changed setting of a service, with its old and new values formatted for display."""
 
-    what: str
-    """``env LOG_LEVEL``; networks by their names."""
+    label: str
+    """Name of the setting, such as ``env LOG_LEVEL``. Networks are identified by name."""
     before: str
-    """Empty if it is new; ``***`` if it is a secret."""
+    """The old value; empty if the value is new, ``***`` if it is a secret."""
     after: str
     effect: Effect
     message: str
-    """``env LOG_LEVEL: debug → info.``"""
+    """The change as a sentence: ``env LOG_LEVEL: debug → info.``"""
     manually_changed: bool = False
-    """True if it was changed since the stack's last deploy. That change is lost."""
+    """True if the value was changed after the stack's last deploy; deploying overwrites that change."""
 
 
 class DeployAction(StrEnum):
-    """What a deploy does to a service."""
+    """What ``docker stack deploy`` does to a service."""
 
     REMOVED = "removed"
     CHANGED = "changed"
     CREATED = "created"
-    UNCHANGED = "left alone"
+    UNCHANGED = "unchanged"
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceChange:
-    """What a deploy does to one service of the stack."""
+    """What ``docker stack deploy`` does to one service of the stack."""
 
     name: str
     action: DeployAction
     tasks: str
-    """Its effect on tasks: ``8 tasks restart``."""
+    """The effect on the service's tasks: ``8 tasks restart``."""
     stops: int = 0
     """Number of tasks that stop or restart."""
     values: tuple[ChangedValue, ...] = ()
@@ -69,52 +69,53 @@ class Undo:
     """How to revert a change."""
 
     request: Request | None = None
-    """``None`` if it cannot be undone."""
+    """The request that reverts the change; ``None`` if the change cannot be undone."""
     note: str = ""
-    """Limits of the undo, or why there is none, as a sentence fragment."""
+    """What the undo cannot restore, or why there is no undo, as a sentence fragment."""
 
 
 #: Undo notes for a removed object and for a node that left.
-UNDO_RECREATE = "none: it has to be created again, and gets a new ID"
-UNDO_REJOIN = "none: it has to join again, with a token"
+UNDO_RECREATE = "none: it must be recreated, and gets a new ID"
+UNDO_REJOIN = "none: it must rejoin with a join token"
 
 
 @dataclass(frozen=True, slots=True)
 class PlanSummary:
-    """A verb's part of the plan."""
+    """The description of what a docker command will do, shown to the user before it is sent."""
 
     title: str
-    """Verb and name: ``Drain worker-1``."""
+    """The action and its object, such as ``Drain worker-1``."""
     main: tuple[str, ...]
-    """Sentences on what happens, the most important first, without the values that change."""
+    """Sentences that describe the change, most important first. Changed values are not included."""
     refusal: PlanRefusal | None = None
     quorum: QuorumChange | None = None
     drain: Drain | None = None
     cautions: tuple[str, ...] = ()
     """Warnings, one sentence each."""
     facts: tuple[tuple[str, str], ...] = ()
-    """(label, text) of additional rows."""
+    """Additional rows as (label, text) pairs."""
     values: tuple[ChangedValue, ...] = ()
     services: tuple[ServiceChange, ...] = ()
     """What happens to each service of a stack."""
     footnotes: tuple[str, ...] = ()
-    """Warnings that are shown last, because they would push the changes off the screen."""
+    """Warnings that are shown last, so that they do not push the list of changes off the screen."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Together(Several):
-    """All-or-nothing changes: if one fails, the earlier ones are undone."""
+class AtomicSequence(RequestSequence):
+    """A sequence of docker commands that is all-or-nothing: if one fails, the earlier ones are undone."""
 
     name: str
-    """Name of the object that they create."""
+    """Name of the object that the commands create."""
     summary: PlanSummary
-    """Shown instead of the parts' own summaries."""
+    """The description shown for the whole sequence, instead of one for each command."""
     done: str
-    """The outcome, as a sentence without its full stop."""
+    """The success message, without a trailing period."""
     pauses: int = 0
-    """Number of leading parts that run concurrently.
+    """Number of requests at the start of ``parts`` that make temporary changes, such as unpublishing a service's ports.
+    These requests run concurrently.
 
-    ``last`` holds their inverses, which run whatever happens to the other parts.
+    The requests in ``last`` revert the temporary changes, whether or not the rest of the sequence succeeds.
     """
 
     @property

@@ -1,4 +1,4 @@
-"""Filters of ``docker … prune``, interpreted as the CLI and the engine do. If in doubt, an object is kept."""
+"""Filters of ``docker … prune``, interpreted as the CLI and the engine do. When in doubt, an object is kept."""
 
 from __future__ import annotations
 
@@ -36,21 +36,21 @@ _DATE = re.compile(r"\d{4}-\d\d-\d\d(?:T\d\d(?::\d\d(?::\d\d(?:\.\d+)?)?)?)?(?P<
 _UNIX_TIME = re.compile(r"\+?\d{1,18}(?:\.\d{1,18})?", re.ASCII)
 
 Filters = Mapping[str, Sequence[str]]
-"""The distinct values of each filter."""
+"""Maps each filter name to its distinct values."""
 
 
 class Prune(Request):
-    """A ``docker … prune``."""
+    """Base class of the ``docker … prune`` requests."""
 
     flags = PRUNE
     accepted: ClassVar[tuple[str, ...]] = ("label", "label!", "until")
-    """The filters that the engine accepts."""
+    """The names of the ``--filter`` keys that the engine accepts for this command."""
     kind: ClassVar[Kind | None] = None
-    """The kind of object it removes; ``None`` if that has no labels."""
+    """The kind of object that the command removes; ``None`` for the build cache, which has no labels."""
 
     @property
     def filters(self) -> Filters:
-        """The values of ``--filter``."""
+        """The ``--filter`` values, grouped by filter name."""
         by_name: dict[str, list[str]] = {}
         for name, value in dict.fromkeys(map(types.FILTER.parse, filter(None, self.options.values("filter")))):
             by_name.setdefault(name, []).append(value)
@@ -61,14 +61,18 @@ class Prune(Request):
         by_name = self.filters
         for name in by_name:
             if name not in self.accepted:
-                raise refuse(f"invalid filter '{name}'", "filter", f"it takes {listing(self.accepted, 10)}")
+                raise refuse(f"invalid filter '{name}'", "filter", f"valid filters: {listing(self.accepted, 10)}")
         if len(by_name.get("until", ())) > 1:
-            raise refuse("more than one until filter specified", "filter", "give one of them")
+            raise refuse("more than one until filter specified", "filter", "specify only one")
         until = parse_until(by_name["until"][0], snapshot) if "until" in by_name else None
         return PruneFilter(by_name.get("label", ()), by_name.get("label!", ()), until)
 
     def required_keys(self, label: str, snapshot: Snapshot) -> tuple[str, ...]:
-        """The label keys that an object must have to be pruned under ``label!=LABEL``."""
+        """Returns the label keys that an object must have to be pruned under ``--filter label!=LABEL``.
+
+        Empty by default. Image prunes override this, because the containerd image store treats ``label!=KEY=VALUE`` as
+        also keeping images that lack ``KEY``.
+        """
         return ()
 
 
@@ -82,12 +86,12 @@ class PruneFilter:
     labels: Sequence[str] = ()
     """Labels that must all be present: ``KEY`` or ``KEY=VALUE``."""
     without: Sequence[str] = ()
-    """Labels that must all be absent.
+    """Labels from ``--filter label!=…``; an object that has any of them is kept.
 
-    The engine usually keeps only objects that have all of them, which is surprising.
+    The engine's own prune differs: it usually keeps only objects that have all of these labels.
     """
     until: float | None = None
-    """Latest creation time, by the engine's clock."""
+    """Only objects created before this time (by the engine's clock) are pruned."""
 
     def matches(self, obj: Container | Image | Network | Volume) -> bool:
         """Whether the filters allow an object to be pruned."""
@@ -106,7 +110,9 @@ def _has_label(labels: Mapping[str, str], label: str) -> bool:
 
 
 def parse_until(text: str, snapshot: Snapshot) -> float:
-    """Seconds since the epoch. A duration counts back on the engine's clock, and a date is in its time zone."""
+    """Parses an ``until`` value into seconds since the epoch, using the engine's clock for durations and its time zone
+    for dates.
+    """
     engine = snapshot.engine
     if _UNIX_TIME.fullmatch(text):
         return float(text)
@@ -125,7 +131,7 @@ def parse_until(text: str, snapshot: Snapshot) -> float:
 
 
 def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """Returns the predicate of a request's filters. Nothing matches filters that the engine would reject."""
+    """Returns a predicate for a request's filters. If the filters are invalid, the predicate matches nothing."""
     try:
         return request.validate(snapshot).matches
     except BadCommand:
@@ -133,7 +139,7 @@ def matcher(request: Prune, snapshot: Snapshot) -> Callable[[Container | Image |
 
 
 def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Reports filters that the engine would reject or that look like a mistake, while the command is typed."""
+    """Reports filters that the engine would reject or that look like a mistake. Runs as the user types."""
     try:
         request.validate(snapshot)
     except BadCommand as refused:
@@ -144,7 +150,9 @@ def check_filters(request: Prune, snapshot: Snapshot, context: CheckContext) -> 
 
 
 def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[Diagnostic]:
-    """Warns of a likely typo in ``label!=``: the engine accepts any label, so it would remove what should be kept."""
+    """Warns about a likely typo in ``label!=``. The engine accepts any label, so a typo would remove objects that the
+    user meant to keep.
+    """
     labels = [
         thing.labels
         for thing in (getattr(snapshot, f"{request.kind}s").values() if request.kind is not None else ())
@@ -181,7 +189,8 @@ def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
 
 
 def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network | Volume], bool]:
-    """Returns the predicate of ``pruneFilters`` alone, for cleanups other than prune commands.
+    """Returns a predicate for whether the ``pruneFilters`` in docker's ``config.json`` allow an object to be removed.
+    Used by cleanups other than the prune commands.
 
     Raises ``BadCommand``.
     """
@@ -189,14 +198,19 @@ def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network
 
 
 async def complete(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
-    """``Verb.complete`` for a prune. The engine never sees the filters, so they are validated here."""
+    """Adds the ``pruneFilters`` from docker's ``config.json`` to a prune request and validates its filters. Raises
+    ``BadCommand``.
+
+    The filters must be validated here because the engine never sees them: objects are deleted one by one, without its
+    prune endpoint.
+    """
     request = with_default_filters(request, env.environ)
     request.validate(snapshot)
     return request, snapshot
 
 
 def prune_query(request: Prune, **more: str) -> str:
-    """Returns the filter query as the CLI sends it, extended by ``more``."""
+    """Returns the URL query string with a prune's filters and those in ``more``, as the docker CLI sends it."""
     by_name = {name: list(values) for name, values in request.filters.items()}
     for name, value in more.items():
         by_name.setdefault(name, []).append(value)
@@ -206,9 +220,11 @@ def prune_query(request: Prune, **more: str) -> str:
 def prunes(
     collection: str, more: Callable[[Request], Mapping[str, str]] = lambda _: {}
 ) -> Callable[[Prune, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a compile function that records a prune as the CLI sends it.
+    """Returns the function that translates a ``docker ... prune`` command into its API call, ``POST
+    /COLLECTION/prune``.
 
-    The steps of ``delete_each`` are sent instead.
+    ``more`` returns additional query arguments. The call is not sent as it is: ``delete_each`` later replaces it with
+    one ``DELETE`` per object, so that only the objects in the plan are removed.
     """
 
     async def compile(request: Prune, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -220,10 +236,10 @@ def prunes(
 def delete_each(
     collection: str, names: Callable[[Any, Snapshot], Iterable[str]]
 ) -> Callable[[Any, Snapshot], tuple[ApiCall, ...]]:
-    """Returns a function that builds one ``DELETE`` per planned object.
+    """Returns a function that builds one ``DELETE`` call for each object that a prune's plan lists.
 
-    The engine's own prune would also remove objects that became unused since the plan, images that a rollback needs,
-    and networks that stopped containers need.
+    The engine's own prune is avoided, because it would also remove objects that became unused since the plan, images
+    that a rollback needs, and networks that stopped containers need.
     """
     return lambda request, snapshot: tuple(
         ApiCall("DELETE", f"/{collection}/{image_segments(name)}", missing_ok=True) for name in names(request, snapshot)

@@ -1,6 +1,6 @@
 """Requests: immutable representations of docker commands that change something.
 
-Forms, typed and pasted commands, and scripts all produce one.
+Forms, typed and pasted commands, and scripts all produce requests.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from backends.change.cli.flags import FlagTable, OptionSet
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """A command with its arguments and flags. Equal requests send the same API calls."""
+    """A parsed docker command with its arguments and flags. Equal requests send the same API calls."""
 
     flags: ClassVar[FlagTable] = FlagTable(())
     argument_fields: ClassVar[tuple[str, ...]] = ()
-    """Names of the fields that hold the positional arguments, in order."""
+    """Names of the fields that store the positional arguments, in order."""
     subject: ClassVar[str] = ""
-    """Name of the field that holds the target object's name."""
+    """Name of the field that stores the target object's name."""
     options: OptionSet = field(default_factory=OptionSet)
     node: str = ""
-    """Name or ID of the node whose engine runs it.
+    """Name or ID of the node whose engine runs the command.
 
-    Empty means the node that has its objects, else the connected one.
+    If empty, the command runs on the node that has the target objects, or else on the connected node.
     """
 
     @classmethod
@@ -35,18 +35,17 @@ class Request:
 
     @property
     def arguments(self) -> tuple[str, ...]:
-        """The positional arguments."""
         return tuple(getattr(self, place) for place in self.argument_fields)
 
     @property
     def subjects(self) -> tuple[str, ...]:
-        """Names of the objects that it changes."""
+        """Names of the objects that the command changes."""
         return (getattr(self, self.subject),) if self.subject else ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OneNamed(Request):
-    """A command with one name."""
+    """Base class for docker commands whose only argument is one object name."""
 
     argument_fields: ClassVar[tuple[str, ...]] = ("name",)
     subject = "name"
@@ -55,7 +54,7 @@ class OneNamed(Request):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ManyNamed(Request):
-    """A command with one name or more."""
+    """Base class for docker commands whose arguments are one or more object names."""
 
     names: tuple[str, ...]
 
@@ -74,7 +73,7 @@ class ManyNamed(Request):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FromImage(Request):
-    """A command that takes an image and an optional command to run in it."""
+    """Base class for docker commands whose arguments are an image and an optional command to run in it."""
 
     image: str
     command: tuple[str, ...] = ()
@@ -93,12 +92,12 @@ class FromImage(Request):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Several(Request):
-    """Changes that are planned and confirmed together, and sent in sequence."""
+class RequestSequence(Request):
+    """Several docker commands that are planned and confirmed together, and sent in sequence."""
 
     parts: tuple[Request, ...]
     last: tuple[Request, ...] = ()
-    """Changes that can only be planned after the others are applied."""
+    """Commands that can only be planned after those in ``parts`` have been applied."""
 
     @property
     def subjects(self) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""Specs as the engine's JSON: reading and editing them in place."""
+"""Helpers for reading and editing specs, in the engine's JSON format, in place."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import Any
 Spec = dict[str, Any]
 
 
-def sub(spec: Spec, key: str) -> Spec:
-    """Returns the object at ``key``, creating it if it is missing."""
+def ensure_dict(spec: Spec, key: str) -> Spec:
+    """Returns the dict ``spec[key]``, creating it if it is missing."""
     child = spec.get(key)
     if not isinstance(child, dict):
         child = spec[key] = {}
@@ -18,7 +18,7 @@ def sub(spec: Spec, key: str) -> Spec:
 
 
 def nested(spec: Any, *keys: str) -> Any:
-    """Returns the value at a path; ``None`` where any part is missing."""
+    """Returns ``spec[keys[0]][keys[1]]…``, or ``None`` if any key is missing."""
     at: Any = spec
     for key in keys:
         if not isinstance(at, dict):
@@ -28,7 +28,7 @@ def nested(spec: Any, *keys: str) -> Any:
 
 
 def as_object(value: Any) -> Spec:
-    """Returns an engine's value if it is an object, else an empty one."""
+    """Returns ``value`` if it is a dict, otherwise an empty dict."""
     return value if isinstance(value, dict) else {}
 
 
@@ -41,7 +41,7 @@ def assign(spec: Spec, key: str, value: Any) -> None:
 
 
 def mapping(texts: Iterable[str]) -> dict[str, str]:
-    """Reads ``KEY=VALUE`` texts; a key alone has an empty value."""
+    """Parses ``KEY=VALUE`` strings; a bare key gets an empty value."""
     return {key: value for key, _, value in (text.partition("=") for text in texts)}
 
 

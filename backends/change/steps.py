@@ -1,4 +1,4 @@
-"""The API calls of a change as values, and the recorder that collects them."""
+"""Value types for the API calls of a change, and the recorder that collects them."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from backends.redaction import redacted_body
 
 
 class Lookup(Protocol):
-    """The part of ``backends.api.Engine`` that compiling and sending need."""
+    """The subset of ``backends.api.Engine`` that is needed to compile and send changes."""
 
     @property
     def api_version(self) -> str:
@@ -38,17 +38,17 @@ class Lookup(Protocol):
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Makes one call below the version prefix. Raises ``backends.errors``."""
+        """Sends a request with the API version prefix. Raises ``backends.errors``."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class ParsedPath:
-    """The parts of a write's path: ``/services/web/update?version=7``."""
+    """The components of an Engine API path such as ``/services/web/update?version=7``."""
 
     collection: str
     name: str
-    """Name or ID of the object, unquoted; empty where the path has none, as in ``/services/create``."""
+    """Name or ID of the object, URL-decoded; empty if the path has none, as in ``/services/create``."""
     action: str
     """``create``, ``update``, ``stop`` and so on; ``remove`` for a ``DELETE``."""
     params: Mapping[str, str]
@@ -56,27 +56,27 @@ class ParsedPath:
 
 @dataclass(frozen=True, slots=True)
 class ApiCall:
-    """An API call. ``path`` has its query, in Go's order."""
+    """One Engine API request. ``path`` includes the query string, with parameters sorted as the docker CLI does."""
 
     method: str
     path: str
     body: Json = None
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Registry credentials; never shown."""
+    """HTTP headers with registry credentials; never displayed."""
     missing_ok: bool = False
-    """True if a missing object counts as removed: with ``--force``, and in a cleanup."""
+    """True if removing a nonexistent object counts as success, as with ``--force`` and in a cleanup."""
     id_placeholder: str = ""
     """Placeholder for the created object's ID in the paths and bodies of later steps."""
     timeout: float | None = None
     """Timeout in seconds, if longer than the default."""
     id_file: str = ""
-    """A new file on this machine that gets the ID of what it creates (``--cidfile``)."""
+    """Path of a new local file that receives the created object's ID (``--cidfile``)."""
     effects: tuple[PredictedEffect, ...] = field(default=(), compare=False)
-    """What a write is predicted to do."""
+    """The predicted effects of this request on the cluster."""
 
     @property
     def parsed(self) -> ParsedPath:
-        """What a write does to which object. The name of an image may contain slashes."""
+        """The path split into collection, object name, action and parameters. An image name may contain slashes."""
         path, _, params = self.path.partition("?")
         collection, _, rest = path.removeprefix("/").partition("/")
         name, action = (rest, "remove") if self.method == "DELETE" else rest.rpartition("/")[::2]
@@ -91,17 +91,19 @@ class ApiCall:
 
     @property
     def reads(self) -> bool:
-        """True for lookups."""
+        """True if the call is read-only."""
         return self.method == "GET"
 
     def as_json(self) -> dict[str, Json]:
-        """``{"method", "path", "body"}``, with ``effects`` for a write; without secrets and a config's content."""
+        """Returns ``{"method", "path", "body"}``, plus ``effects`` unless the request is a GET. Omits secrets and
+        config content.
+        """
         call: dict[str, Json] = {"method": self.method, "path": self.path, "body": redacted_body(self.body)}
         return call if self.reads else call | {"effects": [effect.as_json() for effect in self.effects]}
 
 
 class WriteResult(StrEnum):
-    """The result of checking for a write's effect."""
+    """Whether an API request whose response was lost turned out to have been applied."""
 
     DONE = "done"
     NOT_YET = "not yet"
@@ -111,7 +113,7 @@ class WriteResult(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class SpecChange:
-    """An object of the engine that a write replaces, as it was read and as it will be."""
+    """The old and new spec of an object that an update request changes."""
 
     kind: str
     """``service``, ``node`` or ``swarm``."""
@@ -119,16 +121,15 @@ class SpecChange:
     name: str
     version: int
     before: Json
-    """Its spec."""
+    """The spec before the update."""
     after: Json
     manual_changes: frozenset[tuple[str, ...]] = frozenset()
     """Paths of the values in ``before`` that were changed since the stack's last deploy."""
     previous: Json = field(default=None, compare=False, repr=False)
-    """The spec before ``before``, which a rollback restores whatever is sent."""
+    """The spec that preceded ``before``. A rollback restores it regardless of the request body."""
 
     @property
     def base_path(self) -> str:
-        """API path of the object."""
         return "/swarm" if self.kind == "swarm" else f"/{self.kind}s/{segment(self.id)}"
 
     @property
@@ -137,43 +138,50 @@ class SpecChange:
         return f"{self.base_path}{query(insertDefaults='false') if self.kind == 'service' else ''}"
 
     def result_of(self, write: ApiCall) -> Json:
-        """The spec that the engine stores for a write."""
+        """Returns the spec that the engine will store after the update request ``write``.
+
+        That is ``self.after``, unless the request is a rollback, which restores ``self.previous``.
+        """
         return self.previous if "rollback" in write.parsed.params else self.after
 
 
 @dataclass(frozen=True, slots=True)
 class Compiled:
-    """A request with its lookups resolved: exactly the API calls that the docker CLI would make."""
+    """A docker command translated into the exact API requests that the docker CLI would send, with names resolved to
+    IDs.
+    """
 
     request: Request
     steps: tuple[ApiCall, ...]
-    """Lookups and writes, in the CLI's order."""
+    """The GET requests already made and the modifying requests still to send, in the CLI's order."""
     warnings: tuple[str, ...] = ()
-    """Warnings that the CLI prints or suppresses."""
+    """Warnings about the command, including those that the docker CLI would not print."""
     targets: tuple[SpecChange, ...] = ()
-    """Specs that are replaced, in the order of their writes."""
+    """The spec change of each update request, in order."""
     unchanged: tuple[str, ...] = ()
-    """IDs of services that need no write but must still converge."""
+    """IDs of services that need no update but must still converge."""
     ignored: tuple[str, ...] = ()
-    """Existing objects to which Docker does not apply the requested settings: ``network shop_back``."""
+    """Labels, such as ``network shop_back``, of existing objects that differ from the compose file but that a stack
+    deploy does not update.
+    """
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
-        """The object whose spec a write replaces."""
+        """Returns the ``SpecChange`` for an update request; ``None`` for other requests."""
         return next((target for target in self.targets if write.path.startswith(f"{target.base_path}/update")), None)
 
     @property
     def changed(self) -> tuple[SpecChange, ...]:
-        """The objects whose spec differs afterwards."""
+        """The spec changes in which the old and new spec differ."""
         return tuple(target for target in self.targets if target.before != target.after)
 
     @property
     def writes(self) -> tuple[ApiCall, ...]:
-        """The steps that change something."""
+        """The API requests that change something, that is, all but the GETs."""
         return tuple(step for step in self.steps if not step.reads)
 
     @property
     def effects(self) -> tuple[PredictedEffect, ...]:
-        """The prediction: the effects of all writes."""
+        """The predicted effects of all the API requests."""
         return tuple(effect for step in self.steps for effect in step.effects)
 
     def with_ids(self, created_ids: Mapping[str, str]) -> Compiled:
@@ -181,19 +189,21 @@ class Compiled:
 
         def substitute(value: Json) -> Json:
             if isinstance(value, dict):
-                return {key: substitute(one) for key, one in value.items()}
+                return {key: substitute(member) for key, member in value.items()}
             if isinstance(value, list):
-                return [substitute(one) for one in value]
+                return [substitute(member) for member in value]
             return created_ids.get(value, value) if isinstance(value, str) else value
 
         steps = tuple(replace(step, body=substitute(step.body)) for step in self.steps)
         return replace(
-            self, steps=steps, targets=tuple(replace(one, after=substitute(one.after)) for one in self.targets)
+            self, steps=steps, targets=tuple(replace(member, after=substitute(member.after)) for member in self.targets)
         )
 
 
 class Recorder:
-    """Records the calls of a command. Lookups run immediately; writes are deferred."""
+    """Collects the API requests of a docker command. GET requests are sent immediately; all others are only recorded,
+    to be sent later.
+    """
 
     def __init__(self, lookup: Lookup) -> None:
         self._lookup = lookup
@@ -204,7 +214,6 @@ class Recorder:
         self._targets: list[SpecChange] = []
 
     def compiled(self, request: Request) -> Compiled:
-        """Returns everything recorded for a request."""
         steps, warnings, targets = tuple(self.steps), tuple(self.warnings), tuple(self._targets)
         return Compiled(request, steps, warnings, targets, tuple(self.unchanged), tuple(self.ignored))
 
@@ -215,21 +224,21 @@ class Recorder:
     async def get(
         self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Looks up an object. Raises ``backends.errors``."""
+        """Fetches a JSON object and records the call. Raises ``backends.errors``."""
         response = await self.fetch(path, headers, timeout)
         if not isinstance(response, dict):
             raise _unexpected_response(path, response)
         return response
 
     async def list(self, path: str) -> list[Any]:
-        """Looks up a list. Raises ``backends.errors``."""
+        """Fetches a JSON list and records the call. Raises ``backends.errors``."""
         response = await self.fetch(path)
         if not isinstance(response, list | None):
             raise _unexpected_response(path, response)
         return response or []
 
     async def fetch(self, path: str, headers: Mapping[str, str] | None = None, timeout: float | None = None) -> Any:
-        """Looks up a value of any type. Raises ``backends.errors``."""
+        """Fetches any JSON value and records the call. Raises ``backends.errors``."""
         self.steps.append(ApiCall("GET", path, None, dict(headers or {})))
         response = await self._lookup.call("GET", path, headers=headers or None, timeout=timeout)
         if isinstance(response, str):
@@ -250,17 +259,20 @@ class Recorder:
         timeout: float | None = None,
         id_file: str = "",
     ) -> None:
-        """Records a write to be sent later."""
+        """Records a modifying API request without sending it."""
         self.steps.append(
             ApiCall(method, path, body, dict(headers or {}), missing_ok, id_placeholder, timeout, id_file)
         )
 
     def replaces(self, kind: str, id: str, name: str, before: Spec, after: Spec) -> None:
-        """Records the values that the last write replaces, for the plan and its undo."""
+        """Records an object's settings before and after the last recorded request, for the plan and its undo."""
         self._targets.append(SpecChange(kind, id, name, 0, before, after))
 
     async def peek(self, path: str) -> dict[str, Any]:
-        """Performs an unrecorded lookup that only the plan needs. Raises ``backends.errors``."""
+        """Fetches a JSON object from the engine, and leaves the request out of the command's list of API calls.
+
+        Use it for lookups that the docker CLI would not make. Raises ``BackendError``.
+        """
         return as_object(await self._lookup.call("GET", path))
 
     def update(
@@ -273,7 +285,7 @@ class Recorder:
         headers: Mapping[str, str] | None = None,
         manual_changes: frozenset[tuple[str, ...]] = frozenset(),
     ) -> None:
-        """Records the write that replaces the spec of the ``inspected`` object."""
+        """Records the update request that replaces the spec of the ``inspected`` object with ``after``."""
         id, version = str(inspected.get("ID", "")), int(nested(inspected, "Version", "Index") or 0)
         target = SpecChange(
             kind, id, name, version, inspected.get("Spec") or {}, after, manual_changes, inspected.get("PreviousSpec")
@@ -284,8 +296,8 @@ class Recorder:
     async def validate_update(self, kind: str, id: str, after: Spec) -> str:
         """Returns the engine's validation error for an update; empty if it is valid.
 
-        No object has version 0, so the engine fully validates such an update without applying it. Raises
-        ``backends.errors`` if the engine does not respond.
+        Sends the update with version 0, which no object has, so the engine fully validates it but never applies it.
+        Raises ``backends.errors`` if the engine does not respond.
         """
         path = f"/{kind}s/{segment(id)}/update{query(version='0')}"
         try:
@@ -296,12 +308,12 @@ class Recorder:
 
 
 def _unexpected_response(path: str, response: Any) -> BadResponse:
-    what = path.partition("?")[0]
-    return BadResponse(f"The engine gave an unexpected answer to GET {what}.", original=str(response)[:400])
+    endpoint = path.partition("?")[0]
+    return BadResponse(f"The engine sent an unexpected response to GET {endpoint}.", original=str(response)[:400])
 
 
 def awaited_id(noun: str, name: str) -> str:
-    """Returns a placeholder for the ID of an object that an earlier change creates."""
+    """Returns a placeholder for the ID of an object that an earlier command in the same batch will create."""
     return f"(ID of the new {noun} {name})"
 
 
@@ -317,31 +329,31 @@ def image_segments(name: str) -> str:
 
 
 def inspect_path(collection: str, name: str) -> str:
-    """The path that reads an object by its name or ID; a service without the defaults that the engine would add."""
+    """Returns the API path for inspecting an object by name or ID. Services are fetched without inserted defaults."""
     tail = {"containers": "/json", "images": "/json", "services": "?insertDefaults=false"}.get(collection, "")
     return f"/{collection}/{image_segments(name) if collection == 'images' else segment(name)}{tail}"
 
 
 def name_segment(kind: str, name: str) -> str:
-    """Quotes an object's name or ID. Raises ``BadCommand``, worded as in the CLI, if it is empty."""
+    """URL-quotes an object's name or ID. Raises ``BadCommand`` with the docker CLI's message if the name is empty."""
     if not name.strip():
-        raise refuse(f"invalid {kind} name or ID: value is empty", kind.upper(), f"the name of a {kind}")
+        raise refuse(f"invalid {kind} name or ID: value is empty", kind.upper(), f"enter a {kind} name")
     return segment(name)
 
 
 def query(**params: str) -> str:
-    """A query in Go's order: ``?a=1&b=2``; empty without parameters."""
+    """Builds a query string sorted as in Go, such as ``?a=1&b=2``; empty if there are no parameters."""
     return f"?{urlencode(sorted(params.items()))}" if params else ""
 
 
 def filters(**values: Mapping[str, Any] | list[str]) -> str:
-    """The value of ``filters`` as Go writes it: ``{"name":{"web":true}}``."""
+    """Encodes the ``filters`` parameter as Go does: ``{"name":{"web":true}}``."""
     by_name = {name: dict.fromkeys(sorted(entries), True) for name, entries in sorted(values.items())}
     return json.dumps(by_name, separators=(",", ":"), ensure_ascii=False)
 
 
 def removes(collection: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a compile function that records one ``DELETE`` per name."""
+    """Returns the ``compile`` function for an ``rm`` subcommand, which records one ``DELETE`` request per name."""
 
     async def compile(request: ManyNamed, recorder: Recorder, env: CommandEnvironment) -> None:
         tail = "?force=1" if request.options.flag("force") else ""

@@ -1,4 +1,4 @@
-"""Declares a docker change command: how it is parsed, checked, planned, sent, watched and reported."""
+"""Declares a mutating docker command: how it is parsed, checked, planned, sent, watched and reported."""
 
 from __future__ import annotations
 
@@ -30,80 +30,98 @@ SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
     }
     | {"pull": ("image", "pull"), "rmi": ("image", "rm"), "tag": ("image", "tag")}
 )
-"""Commands that docker also accepts without their noun: ``docker stop``."""
+"""Maps docker's top-level shortcuts to the full command: ``docker stop`` is ``docker container stop``."""
 
 
 @dataclass(frozen=True, slots=True)
 class CheckContext:
-    """What a check needs besides the snapshot."""
+    """The data needed to validate a docker command, in addition to the cluster snapshot."""
 
     env: CommandEnvironment
     routes: Sequence[SubnetRoute] = ()
-    """Routes of all reachable nodes."""
+    """The IP routes of all reachable nodes."""
     before: dict[str, Any] | None = None
-    """The service's spec, for an update."""
+    """When a service update is checked, the service's spec before the update."""
     after: dict[str, Any] | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Verb(Generic[R]):
-    """A docker command. Optional fields are for commands that need more than sending."""
+    """The definition of a docker subcommand, such as ``service create``.
+
+    The optional fields are hooks for behavior specific to the subcommand.
+    """
 
     request: type[R]
     name: str
-    """``service create``."""
+    """The full command name, such as ``service create``."""
     compile: Callable[[R, Recorder, CommandEnvironment], Awaitable[None]]
     """Records exactly the calls that the docker CLI would make. Raises ``BadCommand`` and ``backends.errors``."""
     plan: Callable[[R, Snapshot, Compiled | None], PlanSummary]
-    """Returns the plan's summary. ``Compiled`` is ``None`` in a preview."""
+    """Returns a summary of what the command would do. The ``Compiled`` argument is ``None`` in a preview, before the
+    API calls are built.
+    """
     arguments: str = ""
-    """The CLI's usage: ``IMAGE [COMMAND] [ARG...]``."""
+    """The arguments as shown in the CLI's usage line: ``IMAGE [COMMAND] [ARG...]``."""
     sources: tuple[Source, ...] = ()
-    """Kinds of the arguments, for completion and for binding names to IDs.
-
-    The last applies to all further arguments.
+    """The ``Source`` of each argument, for completion and for binding names to IDs. The last entry applies to all
+    further arguments.
     """
     suits: Callable[[str, tuple[str, ...], Snapshot], bool] = lambda *_: True
-    """Filters completion candidates, given the arguments so far: only workers for ``node promote``."""
+    """Filters completion candidates, given the preceding arguments. For example, ``node promote`` only offers workers.
+    """
     check: Callable[[R, Snapshot, CheckContext], Iterable[Diagnostic]] = lambda *_: ()
-    """Finds what would go wrong."""
+    """Yields the request's diagnostics."""
     undo: Callable[[R, Compiled, Snapshot], Undo] = lambda *_: Undo()
-    """Builds the request that reverts it, from the values that were read while compiling."""
+    """Builds the request that reverts the change, from the values fetched during compilation."""
     needs: frozenset[Kind] = frozenset()
-    """Kinds that are listed again for the plan, besides those of the arguments. For a service, only its own tasks."""
-    complete: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
-    """Adds what the plan needs beyond the line and the listings. Raises ``BadCommand`` and ``backends.errors``."""
-    steps: Callable[[R, Snapshot], tuple[ApiCall, ...]] | None = None
-    """Replaces what the CLI would send, where that does less than the plan says."""
-    is_watched: Callable[[R], bool] = lambda _: False
-    """Whether the swarm keeps working on it after accepting it, so that it has to be watched."""
-    after: Callable[[R, Snapshot], Snapshot] = lambda _, snapshot: snapshot
-    """The snapshot as it will be once it is done, for changes that are planned together with it."""
-    done: str | Callable[[R, Compiled], str] = "done"
-    """The outcome text after the object's name: ``removed``."""
-    prints: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
-    """Fetches what the CLI prints afterwards (tokens, keys), by name. Receives the engine's responses."""
-    remember: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None
-    """Stores state that the next plan needs."""
-    stays: Callable[[Sequence[Any], Lookup], Awaitable[str]] | None = None
-    """Describes what is left behind if only the first writes succeeded. Receives the engine's responses."""
-    probe: Callable[[ApiCall, Lookup], Awaitable[WriteResult]] | None = None
-    """Checks whether a write with a lost response was applied.
+    """Object kinds to reload before planning, in addition to the kinds of the arguments.
 
-    The default checks the object that the write creates, replaces or removes.
+    If the command targets a service, only that service's tasks are reloaded.
+    """
+    complete: Callable[[R, Snapshot, Lookup, CommandEnvironment], Awaitable[tuple[R, Snapshot]]] | None = None
+    """Fetches data that the plan needs beyond the command line and the listings. Raises ``BadCommand`` and
+    ``backends.errors``.
+    """
+    steps: Callable[[R, Snapshot], tuple[ApiCall, ...]] | None = None
+    """Builds the API calls to send instead of the docker CLI's, if those would not do exactly what the plan shows the
+    user.
+    """
+    is_watched: Callable[[R], bool] = lambda _: False
+    """Returns whether the swarm applies the change asynchronously, so that it must be watched."""
+    after: Callable[[R, Snapshot], Snapshot] = lambda _, snapshot: snapshot
+    """Returns the snapshot as it will be after the change, for planning other changes of the same batch."""
+    done: str | Callable[[R, Compiled], str] = "done"
+    """The text that follows the object's name in the success message, such as ``removed``, or a function that returns
+    this text.
+    """
+    prints: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
+    """Given the engine's responses, fetches the output that the CLI would print (tokens, keys), keyed by name."""
+    remember: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None
+    """Saves local state after the command succeeds, for planning later commands. For example, ``stack deploy`` saves
+    what it deployed.
+    """
+    stays: Callable[[Sequence[Any], Lookup], Awaitable[str]] | None = None
+    """Describes what is left behind if the command failed after some of its API requests succeeded. Receives the
+    engine's responses to those requests.
+    """
+    probe: Callable[[ApiCall, Lookup], Awaitable[WriteResult]] | None = None
+    """Checks whether an API request whose response was lost has been applied.
+
+    The default inspects the object that the request creates, updates or removes.
     """
     is_local: Callable[[R, Snapshot], bool] = lambda *_: False
-    """Whether it changes node-local objects, so that the same command means something else on another node."""
+    """Returns whether the request changes node-local objects, so that its effect depends on the node."""
     node: Callable[[R, Snapshot], str | None] | None = None
-    """Returns the ID of the node that has its objects; ``None`` if unknown. Raises ``BadCommand`` if ambiguous."""
-    alone: bool = False
-    """True if its plan needs only its own node.
+    """Returns the ID of the node with the target objects; ``None`` if unknown. Raises ``BadCommand`` if ambiguous."""
+    needs_target_node_only: bool = False
+    """True if planning needs data from the target node only.
 
-    Otherwise the networks and containers of all nodes are queried when the change targets an engine other than the
-    connected one.
+    If false, and the change targets an engine other than the connected one, the networks and containers of all nodes
+    are queried.
     """
     milder: Callable[[R], tuple[str, Request] | None] = lambda _: None
-    """A less disruptive alternative and its name: ``pause`` instead of a drain."""
+    """Returns the name and request of a less disruptive alternative, such as ``pause`` instead of a drain."""
     interspersed: bool = True
     """True if flags may follow arguments."""
     since: str = ""
@@ -111,11 +129,10 @@ class Verb(Generic[R]):
 
     def is_node_local(self, request: R, snapshot: Snapshot) -> bool:
         """Whether a request changes objects that exist on only one node."""
-        return self.alone or self.is_local(request, snapshot)
+        return self.needs_target_node_only or self.is_local(request, snapshot)
 
     @property
     def words(self) -> tuple[str, ...]:
-        """``("service", "create")``."""
         return tuple(self.name.split())
 
     @property
@@ -125,7 +142,7 @@ class Verb(Generic[R]):
 
     @property
     def table(self) -> FlagTable:
-        """Its flags."""
+        """The flags that this subcommand accepts."""
         return self.request.flags
 
     @property
@@ -134,12 +151,12 @@ class Verb(Generic[R]):
 
     @property
     def max_args(self) -> int | None:
-        """``None`` means unlimited."""
+        """Maximum number of arguments; ``None`` means unlimited."""
         return None if "..." in self.arguments else len(self.arguments.split())
 
     @property
     def usage(self) -> str:
-        """``docker service create [OPTIONS] IMAGE [COMMAND] [ARG...]``."""
+        """The usage line: ``docker service create [OPTIONS] IMAGE [COMMAND] [ARG...]``."""
         return " ".join(filter(None, ("docker", self.short_name, "[OPTIONS]" if self.table else "", self.arguments)))
 
     def count_error(self, count: int) -> FlagError | None:
@@ -162,7 +179,9 @@ class Verb(Generic[R]):
         return FlagError(message, missing, instead=self.usage)
 
     def argument(self, index: int) -> str:
-        """Name of an argument in capitals, as errors give it in ``FlagError.flag``: ``IMAGE``."""
+        """Returns the name of the positional argument at ``index`` in the usage line, such as ``IMAGE``, for use in
+        ``FlagError.flag``.
+        """
         names = self.arguments.split()
         name = names[min(index, len(names) - 1)].strip("[]().") if names else ""
         name = re.split(r"[=\[]", name)[0]

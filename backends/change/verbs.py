@@ -1,4 +1,6 @@
-"""All docker commands that change something, imported noun by noun when first needed."""
+"""Registry of all docker subcommands that change something. The package for each group, such as ``service``, is
+imported on first use.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +10,11 @@ from importlib import import_module
 from types import MappingProxyType
 from typing import Any
 
-from backends.change.request import Request, Several
+from backends.change.request import Request, RequestSequence
 from backends.change.verb import Verb
 
 AnyVerb = Verb[Any]
-"""A verb whose kind of request is not known where it is used."""
+"""A subcommand definition with any request type."""
 NOUNS: Mapping[str, str] = MappingProxyType(
     {
         "service": "service",
@@ -28,12 +30,14 @@ NOUNS: Mapping[str, str] = MappingProxyType(
         "stack": "stack",
     }
 )
-"""First words of docker commands, each with the package that declares its verbs."""
+"""Maps the first word of a docker command to the package that defines its subcommands."""
 
 
 @cache
 def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
-    """Returns a noun's verbs by subcommand name, including the CLI's aliases. Empty for an unknown noun."""
+    """Returns the subcommands of a docker command such as ``service``, keyed by name and by alias. Empty for an unknown
+    command.
+    """
     if noun not in NOUNS:
         return MappingProxyType({})
     declared: Sequence[AnyVerb] = import_module(f"backends.change.{NOUNS[noun]}.verbs").VERBS
@@ -43,18 +47,20 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
 
 
 def verb_named(*words: str) -> AnyVerb | None:
-    """The verb of two words: ``verb_named("service", "create")``."""
+    """Looks up the definition of a docker subcommand, as in ``verb_named("service", "create")``."""
     return verbs_of(words[0]).get(words[1]) if len(words) == 2 else None
 
 
 def verb_for(request: type[Request]) -> AnyVerb:
-    """The verb of a class of requests; ``verbs.py`` is beside the module of the class."""
+    """Returns the subcommand definition for a request class, from the ``verbs.py`` in the class's package."""
     declared: Sequence[AnyVerb] = import_module(f"{request.__module__.rpartition('.')[0]}.verbs").VERBS
     return next(verb for verb in declared if verb.request is request)
 
 
 def verb_of(request: Request) -> AnyVerb:
-    """Returns a request's verb; for ``Several``, that of its first part."""
-    while isinstance(request, Several):
+    """Returns the definition of the docker subcommand that a request runs; for a batch (``RequestSequence``), that of
+    the first command.
+    """
+    while isinstance(request, RequestSequence):
         request = request.parts[0]
     return verb_for(type(request))

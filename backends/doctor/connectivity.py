@@ -1,10 +1,10 @@
-"""Faults between nodes, derived from test packets sent between every pair."""
+"""Finds network faults between nodes from the results of test packets sent between every pair of nodes."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from backends.doctor.measure import ESP, SMALL, Measurements, endpoint
+from backends.doctor.measure import ESP, SMALL, Measurements, balancer_address
 from backends.faults import peers
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.node import allow_command
@@ -16,14 +16,14 @@ from backends.state.wording import listing
 
 #: Source node and target node.
 Pair = tuple[str, str]
-_RESULT_LABELS = {"lost": "sent, but not arrived", "filtered": "arrived, but stopped by the packet filter there"}
+_RESULT_LABELS = {"lost": "sent, but did not arrive", "filtered": "arrived, but dropped by the target's firewall"}
 
 
 def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]:
-    """Finds blocked ports between nodes, and overlays that drop all packets or full-size ones."""
+    """Yields faults for blocked ports between nodes, and for overlays that drop all packets or only full-size ones."""
     lost: dict[Pair, dict[str, str]] = {}
     pairs = {check[:2] for check in measured.port_checks}
-    works = {(a, b, id) for (a, b, id), pings in measured.pings.items() if any(one.result == "ok" for one in pings)}
+    works = {(a, b, id) for (a, b, id), pings in measured.pings.items() if any(ping.result == "ok" for ping in pings)}
     plain = {path[:2] for path in works if not view.snapshot.networks[path[2]].encrypted}
     encrypted = {path[:2] for path in works if view.snapshot.networks[path[2]].encrypted}
     data = f"{view.data_port} udp"
@@ -45,7 +45,10 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups pairs with a common cause; yields an empty source or target if all other nodes are affected."""
+    """Groups the failing (``bad``) node pairs by common source or target.
+
+    Yields (source, target, pairs in the group). An empty source or target stands for all other nodes.
+    """
     rest, all_pairs = set(bad), set(pairs)
     if len(all_pairs) > 2 and all_pairs <= rest:
         yield "", "", sorted(rest)
@@ -68,7 +71,7 @@ def _names(view: NetworkState, source: str, target: str) -> tuple[str, str]:
 
 
 def _where(view: NetworkState, source: str, target: str) -> FaultLocation:
-    """Names both ends, or the single node that has the fault with all others."""
+    """Returns the fault's location: both nodes, or a single node if its paths to all others are affected."""
     if source and target:
         return FaultLocation("", view.name(source), view.name(target))
     return FaultLocation(view.name(source or target) if source or target else "")
@@ -82,22 +85,22 @@ def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, 
     if target and target not in view.nodes and not reachable:
         return NetworkFault(
             FaultCause.NODE_DOWN,
-            f"{b} answers {a} no more: it is off, or cut off.",
+            f"{b} no longer responds to {a}: it is down or disconnected.",
             _where(view, source, target),
-            evidence=("the swarm takes it for ready", f"no port of {address} answers"),
+            evidence=("the swarm reports it as ready", f"no port on {address} responds"),
         )
     arrived = any(result == "filtered" for (_, to, _), result in measured.port_checks.items() if to == target)
     if target and not source and not arrived and view.seen_at(target):
-        return peers.wrong_advertise_address(view, target, a, f"no port of {address} answers any node")
+        return peers.wrong_advertise_address(view, target, a, f"no port on {address} responds to any node")
     return NetworkFault(
         FaultCause.FIREWALL,
-        f"Nothing that {a} {'send' if not source else 'sends'} arrives at {b}.",
+        f"No packets from {a} reach {b}.",
         _where(view, source, target),
         command_line("iptables -I INPUT -s", view.address(source), "-j", "ACCEPT")
         if source and target and arrived
         else "",
         b if target else "",
-        ("all ports that the swarm needs were tried", *(("its packet filter stops it",) if arrived else ())),
+        ("all required swarm ports were checked", *(("its firewall drops the packets",) if arrived else ())),
     )
 
 
@@ -108,17 +111,14 @@ def _blocked_port_fault(
     a, b = _names(view, source, target)
     number, _, protocol = port.partition(" ")
     ports = {port: lost[0][port]}
-    cause, effect = FaultCause.FIREWALL, "it gets no tasks from that manager"
+    cause, effect = FaultCause.FIREWALL, "it receives no tasks from that manager"
     if number == str(GOSSIP_PORT):
-        cause, effect = (
-            FaultCause.GOSSIP_BLOCKED,
-            "names and addresses of containers are told there late, or not at all",
-        )
+        cause, effect = FaultCause.GOSSIP_BLOCKED, "service discovery there is delayed or fails"
         ports = {name: result for name, result in lost[0].items() if name.startswith(number)}
     elif protocol == "udp":
-        cause, effect = FaultCause.VXLAN_BLOCKED, "containers on one do not reach those on the other"
+        cause, effect = FaultCause.VXLAN_BLOCKED, "containers cannot reach each other across these nodes"
     elif not protocol:
-        cause, effect = FaultCause.ENCRYPTION, "encrypted networks carry nothing there"
+        cause, effect = FaultCause.ENCRYPTION, "encrypted networks do not work there"
     kinds = sorted(name.partition(" ")[2].upper() for name in ports)
     name = f"{listing(kinds)} {number}" if protocol else "ESP (IP protocol 50)"
     arrived = "filtered" in ports.values()
@@ -133,9 +133,10 @@ def _blocked_port_fault(
 
 
 def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[str], *, arrived: bool) -> str:
-    """Returns commands that delete the rules blocking the ports on the target, or else allow the ports.
+    """Returns shell commands that unblock ``ports`` on the target node, by deleting the firewall rules that block them
+    or else adding rules that allow them.
 
-    No command on a node can fix packets that are dropped in transit.
+    Such commands cannot help if the packets are dropped before they reach the node.
     """
     node, address = view.nodes.get(target), view.address(source) if source else ""
     return allow_command(node.rules if node is not None else (), address, *ports, arrived=arrived)
@@ -144,11 +145,11 @@ def _fix_command(view: NetworkState, source: str, target: str, ports: Iterable[s
 def _overlay_faults(
     view: NetworkState, measured: Measurements, reported: set[frozenset[str]], lost: dict[Pair, dict[str, str]]
 ) -> Iterator[NetworkFault]:
-    """Evaluates pings through overlays between nodes whose ports are open."""
+    """Yields a fault where pings over an overlay network fail between two nodes although their swarm ports are open."""
     small: dict[FaultCause, set[Pair]] = {FaultCause.VXLAN_BLOCKED: set(), FaultCause.ENCRYPTION: set()}
     large: set[Pair] = set()
     for (a, b, id), pings in measured.pings.items():
-        network, results = view.snapshot.networks[id], {one.size: one.result for one in pings}
+        network, results = view.snapshot.networks[id], {ping.size: ping.result for ping in pings}
         if frozenset((a, b)) in reported:
             continue
         if results.get(SMALL) != "ok" and not any(result == "ok" for result in results.values()):
@@ -167,7 +168,7 @@ def _overlay_faults(
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
-    """Groups pairs that lost ping replies, where the direction of the loss is unknown."""
+    """Groups the node pairs whose pings failed by a common node, treating (a, b) and (b, a) as the same pair."""
     both = bad | {(b, a) for a, b in bad}
     reported: set[frozenset[str]] = set()
     for source, target, within in grouped(both, pairs | both):
@@ -177,13 +178,15 @@ def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str,
 
 
 def _stale_entry_faults(view: NetworkState, network: Network, a: str, b: str) -> tuple[NetworkFault, ...]:
-    """Checks whether either node has wrong entries for the other's load balancer."""
+    """Returns a fault for each missing or wrong ARP or VXLAN forwarding entry that node ``a`` or ``b`` has for the
+    other's load balancer on an overlay network.
+    """
     directions: tuple[Pair, Pair] = ((a, b), (b, a))
     readable = [(one, other) for one, other in directions if (one, network.id) in view.overlays]
     return tuple(
         fault
         for source, target in readable
-        for fault in peers.stale_entries(view, network, source, target, endpoint(view, target, network)[0])
+        for fault in peers.stale_entries(view, network, source, target, balancer_address(view, target, network)[0])
     )
 
 
@@ -193,16 +196,16 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
     if cause is FaultCause.ENCRYPTION and lacking:
         return NetworkFault(
             FaultCause.KERNEL_MODULE,
-            f"The kernel of {listing(lacking)} has no esp4: encrypted networks carry nothing there.",
+            f"The kernel on {listing(lacking)} lacks esp4: encrypted networks do not work there.",
             FaultLocation(lacking[0] if len(lacking) == 1 else ""),
             "modprobe esp4",
             lacking[0] if len(lacking) == 1 else "each of them",
-            (f"nothing passes between {a} and {b}",),
+            (f"no traffic passes between {a} and {b}",),
         )
     if cause is FaultCause.ENCRYPTION:
         return NetworkFault(
             cause,
-            f"Encrypted networks carry nothing between {a} and {b}.",
+            f"Encrypted networks pass no traffic between {a} and {b}.",
             _where(view, source, target),
             "systemctl restart docker",
             b if target else a if source else "each of them",
@@ -210,18 +213,18 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
         )
     return NetworkFault(
         cause,
-        f"Overlays carry nothing between {a} and {b}, though their ports are open.",
+        f"Overlay networks pass no traffic between {a} and {b}, although the ports are open.",
         _where(view, source, target),
         "",
         "",
-        ("a small packet through an overlay is lost", f"what passes VXLAN on UDP {view.data_port} only may stop it"),
+        ("a small overlay packet was lost", f"a filter on VXLAN traffic (UDP {view.data_port}) may be dropping it"),
     )
 
 
 def _mtu_fault(
     view: NetworkState, measured: Measurements, source: str, target: str, within: list[Pair]
 ) -> NetworkFault:
-    """Returns the fault for a path that drops full-size packets, naming the interface with the smallest MTU."""
+    """Returns the fault for nodes that lose full-size packets, naming the interface with the smallest MTU."""
     a, b = _names(view, source, target)
     bad = [
         pings
@@ -241,21 +244,21 @@ def _mtu_fault(
     smaller = f"com.docker.network.driver.mtu={passed}", f"{overlay_names[0] if overlay_names else 'NETWORK'}-{passed}"
     return NetworkFault(
         FaultCause.MTU,
-        f"Full packets are lost between {a} and {b}: connections open, and then hang.",
+        f"Full-size packets are lost between {a} and {b}: connections open, then hang.",
         _where(view, source, target),
         command_line("ip link set", interfaces[least][0], "mtu", max(mtu for _, mtu in interfaces.values()))
         if small
         else command_line("docker network create -d overlay --opt", *smaller),
         view.name(least) if small else "",
         (
-            f"{full} bytes are lost, {passed} pass",
-            *((f"{interfaces[least][0]} of {view.name(least)} has an MTU of {interfaces[least][1]}",) if small else ()),
+            f"packets of {full} bytes are lost, {passed} bytes pass",
+            *((f"{interfaces[least][0]} on {view.name(least)} has an MTU of {interfaces[least][1]}",) if small else ()),
         ),
     )
 
 
 def _swarm_interface(view: NetworkState, node_id: str) -> tuple[str, int] | None:
-    """Returns the name and MTU of the interface through which a node reaches the others."""
+    """Returns the name and MTU of the interface that has a node's swarm address."""
     address, node = view.address(node_id), view.nodes.get(node_id)
     for link in node.interfaces if node is not None else ():
         if any(text.partition("/")[0] == address for text in link.addresses):

@@ -1,4 +1,6 @@
-"""One doctor run: reads state, tests connectivity, rechecks faults and reports the most severe first."""
+"""Runs the doctor, a swarm-wide network check: collects state, tests connectivity, rechecks faults and reports them,
+most severe first.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,7 @@ from backends.faults import rules
 from backends.faults.fault import FaultCause, NetworkFault
 from backends.faults.view import NetworkState, read
 from backends.inside.probes import NodeAccess
-from backends.model import Trouble
+from backends.model import NetworkCheckFault
 
 #: Causes that affect only some traffic.
 _MINOR = frozenset(
@@ -59,29 +61,29 @@ _SIDE_EFFECTS = frozenset(
 )
 #: Checks, grouped by the data they need; a check passes if none of its causes was found.
 _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
-    "ways": (
+    "ports": (
         (
-            "ports of gossip and managers",
+            "gossip and manager ports",
             frozenset({FaultCause.FIREWALL, FaultCause.GOSSIP_BLOCKED, FaultCause.NODE_ADDRESS}),
         ),
     ),
     "pings": (
         ("VXLAN on all pairs", frozenset({FaultCause.VXLAN_BLOCKED})),
-        ("full packets on all pairs", frozenset({FaultCause.MTU})),
+        ("MTU on all pairs", frozenset({FaultCause.MTU})),
     ),
-    "secret": (("encrypted networks", frozenset({FaultCause.ENCRYPTION})),),
+    "encrypted": (("encrypted networks", frozenset({FaultCause.ENCRYPTION})),),
     "overlays": (
         ("gossip peers agree", frozenset({FaultCause.GOSSIP_BLOCKED})),
         ("forwarding entries", frozenset({FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR})),
     ),
     "nodes": (
         ("kernel modules", frozenset({FaultCause.KERNEL_MODULE})),
-        ("forwarding by the nodes", frozenset({FaultCause.FORWARDING_OFF})),
-        ("docker's packet filter", frozenset({FaultCause.DOCKER_RULES_LOST, FaultCause.STALE_PORT_RULE})),
-        ("interfaces of containers", frozenset({FaultCause.INTERFACE_TAKEN_OVER})),
+        ("IP forwarding", frozenset({FaultCause.FORWARDING_OFF})),
+        ("Docker's firewall rules", frozenset({FaultCause.DOCKER_RULES_LOST, FaultCause.STALE_PORT_RULE})),
+        ("container interfaces", frozenset({FaultCause.INTERFACE_TAKEN_OVER})),
         ("published ports", frozenset({FaultCause.PORT_CLASH})),
-        ("engines answer", frozenset({FaultCause.ENGINE_HUNG, FaultCause.NODE_DOWN})),
-        ("no address twice", frozenset({FaultCause.DUPLICATE_ADDRESS})),
+        ("engines respond", frozenset({FaultCause.ENGINE_HUNG, FaultCause.NODE_DOWN})),
+        ("no duplicate IPs", frozenset({FaultCause.DUPLICATE_ADDRESS})),
     ),
     "balancers": (
         (
@@ -91,7 +93,7 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
     ),
     "names": (
         (
-            "names = the swarm",
+            "DNS matches the swarm",
             frozenset(
                 {FaultCause.NAME_NOT_FOUND, FaultCause.DNS_BROKEN, FaultCause.AMBIGUOUS_NAME, FaultCause.FOREIGN_NAME}
             ),
@@ -100,24 +102,26 @@ _CHECKS: dict[str, tuple[tuple[str, frozenset[FaultCause]], ...]] = {
     "services": (
         ("no subnets overlap", frozenset({FaultCause.SUBNET_OVERLAP})),
         ("free addresses", frozenset({FaultCause.NO_ADDRESSES})),
-        ("networks of named services", frozenset({FaultCause.NO_COMMON_NETWORK})),
+        ("dependencies share a network", frozenset({FaultCause.NO_COMMON_NETWORK})),
     ),
 }
 
 
 @dataclass(frozen=True, slots=True)
 class DoctorReport:
-    """Result of one doctor run."""
+    """Result of one run of the doctor, the swarm-wide network check."""
 
     faults: tuple[NetworkFault, ...] = ()
-    """Most severe first."""
+    """The network faults that were found, most severe first."""
     passed: tuple[str, ...] = ()
     nodes: Mapping[str, NodeAccess] = field(default_factory=dict)
     """All nodes by name, with how each was accessed or why it could not be."""
     port_checks: Mapping[PortCheck, str] = field(default_factory=dict)
-    """Results by both node names and the port, as in ``Measurements``."""
+    """Port test results, keyed by (source node name, target node name, port). The values are those of
+    ``Measurements.port_checks``, such as ``ok`` or ``lost``.
+    """
     manager_problem: str = ""
-    """Why the other nodes and the services are unknown."""
+    """Why the swarm's nodes and services could not be fetched from a manager; empty if they were fetched."""
     at: float = 0.0
     seconds: float = 0.0
 
@@ -128,7 +132,7 @@ def is_minor(fault: NetworkFault) -> bool:
 
 
 async def examine(cluster: Cluster) -> DoctorReport:
-    """Checks all nodes and overlays.
+    """Runs the doctor's network checks on all nodes and overlay networks, and stores the findings in the snapshot.
 
     Nodes, services, tasks and networks must already be listed. Never raises ``BackendError``.
     """
@@ -144,10 +148,10 @@ async def examine(cluster: Cluster) -> DoctorReport:
         faults = [fault for fault in _faults(view, measured) if fault.message in before]
     order = list(FaultCause)
     faults.sort(key=lambda one: (is_minor(one), -order.index(one.cause)))
-    first_seen = {one.message: one.since for one in cluster.snapshot.examined}
+    first_seen = {one.message: one.since for one in cluster.snapshot.network_faults}
     cluster.set_findings(
         tuple(
-            Trouble(
+            NetworkCheckFault(
                 name=fault.location_text,
                 message=fault.message,
                 severe=not is_minor(fault),
@@ -172,9 +176,9 @@ async def examine(cluster: Cluster) -> DoctorReport:
 def _passed_checks(view: NetworkState, measured: Measurements, causes: set[FaultCause]) -> Iterator[str]:
     """Yields the names of the checks that ran and passed."""
     available = {
-        "ways": measured.port_checks,
+        "ports": measured.port_checks,
         "pings": measured.pings,
-        "secret": [check for check in measured.port_checks if check[2] == ESP],
+        "encrypted": [check for check in measured.port_checks if check[2] == ESP],
         "overlays": view.overlays and view.snapshot.nodes,
         "nodes": view.nodes,
         "balancers": [one for one in view.balancers.values() if one.balances],

@@ -1,4 +1,4 @@
-"""Earlier doctor runs, stored locally per swarm to show which findings are new."""
+"""Stores the results of earlier network checks (doctor runs) per swarm, to show which findings are new."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ _MAX_RUNS = 30
 
 
 class Run(Value, frozen=True, kw_only=True):
-    """Summary of a doctor run."""
+    """Summary of one run of the doctor, the swarm-wide network check."""
 
     at: float
     findings: tuple[str, ...] = ()
-    """Messages of the faults."""
+    """The message of each network fault that the run found."""
 
 
 def load_runs(path: Path | None, snapshot: Snapshot) -> tuple[Run, ...]:
-    """Returns the stored runs of a swarm, newest first; empty if the file cannot be read."""
+    """Returns the saved doctor runs for the snapshot's swarm, newest first; empty if the file is unreadable."""
     return tuple(_read(path).get(_swarm(snapshot), ()))
 
 
 def save_run(path: Path, snapshot: Snapshot, report: DoctorReport) -> None:
-    """Adds a run to the file. Raises ``OSError``."""
+    """Adds a doctor run to the history file. Raises ``OSError``."""
     runs, swarm = _read(path), _swarm(snapshot)
     runs[swarm] = [summarize(report), *runs.get(swarm, ())][:_MAX_RUNS]
     folders.write_private(path, msgspec.json.encode(runs).decode())
@@ -53,7 +53,9 @@ def _read(path: Path | None) -> dict[str, list[Run]]:
 
 
 def first_seen(message: str, runs: Sequence[Run]) -> float | None:
-    """Returns since when a finding has been in every run; ``None`` if the latest run did not have it."""
+    """Returns the time since which every doctor run has reported the finding ``message``; ``None`` if the latest run
+    did not. ``runs`` is newest first.
+    """
     since = None
     for run in runs:
         if message not in run.findings:

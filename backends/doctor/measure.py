@@ -31,18 +31,21 @@ PortCheck = tuple[str, str, str]
 
 @dataclass(frozen=True, slots=True)
 class Measurements:
-    """Results of all test packets; those that could not be sent are omitted."""
+    """Results of the connectivity tests. Tests whose packets could not be sent are omitted."""
 
     port_checks: Mapping[PortCheck, str] = field(default_factory=dict)
-    """``ok``, ``lost``, ``filtered`` (reached the target's interface but not its sockets), or a kernel error."""
+    """The result of each port test between two nodes: ``ok``, ``lost``, ``filtered`` (the packet reached the target's
+    interface but not its sockets), or a kernel error.
+    """
     pings: Mapping[tuple[str, str, str], tuple[responses.PingResult, ...]] = field(default_factory=dict)
-    """Pings through an overlay, by both node IDs and the network ID."""
+    """Ping results through an overlay, keyed by the two node IDs and the network ID."""
     names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
     """DNS answers from a task's resolver, by node ID and task ID."""
 
 
 async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
-    """Runs all tests between the nodes of a view, and searches for the path MTU between ``pairs``.
+    """Runs all connectivity tests between the nodes in ``view``. Also determines the path MTU between the two nodes of
+    each entry in ``pairs``.
 
     Never raises ``BackendError``.
     """
@@ -53,7 +56,9 @@ async def measure(cluster: Cluster, view: NetworkState, pairs: Collection[frozen
 
 
 async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, **values: object) -> _Response | None:
-    """Returns a node's response, or ``None`` on timeout."""
+    """Asks the helper program on a node to run the operation named ``do``, and returns its response; ``None`` on
+    timeout.
+    """
     try:
         async with asyncio.timeout(_REQUEST_TIMEOUT):
             return await cluster.inside.request(node, kind, do, **values)
@@ -62,7 +67,10 @@ async def _request(cluster: Cluster, node: str, kind: type[_Response], do: str, 
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
-    """Sends marked packets between all nodes while each captures, and connects to the swarm's TCP ports."""
+    """Tests the swarm's ports between every pair of nodes.
+
+    TCP ports are tested by connecting; UDP and ESP by sending tagged packets while the target node captures traffic.
+    """
     ready = [one.id for one in view.snapshot.nodes.values() if one.state == "ready"]
     ends = {id: a for id in ready if (a := view.address(id)) and ":" not in a}
     probed = [id for id in ends if id in view.nodes]
@@ -86,7 +94,7 @@ async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) ->
     async def connect(node: str) -> dict[PortCheck, str]:
         to = {(ends[other], port): other for other in ends if other != node for port in _tcp_ports(view, other)}
         done = await _request(cluster, node, responses.ConnectResults, "connect", to=list(to), limit=_PACKET_TIMEOUT)
-        results = {"open": "ok", "silent": "lost"}
+        results = {"open": "ok", "timed out": "lost"}
         return {
             (node, to[one.host, one.port], f"{one.port} tcp"): results.get(one.result, one.result)
             for one in (done.connected if done is not None else ())
@@ -105,7 +113,7 @@ async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) ->
         at_target = sniffed.get(target)
         if outcome or name.endswith("tcp") or at_target is None:
             continue
-        stages = {stage for stage, _, _, text, _ in at_target.heard if text == f"{marker} {source} {name}"}
+        stages = {stage for stage, _, _, text, _ in at_target.packets if text == f"{marker} {source} {name}"}
         outcomes[source, target, name] = "ok" if "passed" in stages else "filtered" if "arrived" in stages else "lost"
     return {check: outcome for check, outcome in outcomes.items() if outcome}
 
@@ -115,8 +123,10 @@ def _tcp_ports(view: NetworkState, node_id: str) -> tuple[int, ...]:
     return (GOSSIP_PORT, manager_port(node)) if node is not None and node.manager is not None else (GOSSIP_PORT,)
 
 
-def endpoint(view: NetworkState, node_id: str, network: Network) -> tuple[str, int]:
-    """Returns the address and MTU of a node's load balancer on a network; empty if it has none."""
+def balancer_address(view: NetworkState, node_id: str, network: Network) -> tuple[str, int]:
+    """Returns the IPv4 address and MTU of a node's load balancer endpoint on an overlay network; ``("", 0)`` if it has
+    none.
+    """
     balancer = view.balancers.get((node_id, network.id))
     subnets = [ip_network(text, strict=False) for text in network.subnets]
     for link in balancer.interfaces if balancer is not None else ():
@@ -132,14 +142,14 @@ def endpoint(view: NetworkState, node_id: str, network: Network) -> tuple[str, i
 
 
 def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
-    """Returns the nodes, by address, that each node pings on each overlay.
+    """Returns the addresses to ping, as ``{(source node ID, network ID): {address: target node ID}}``.
 
-    Every pair is tested once per combination of encryption and MTU, since only those affect the result.
+    Every node pair is tested once per combination of encryption and MTU, since only those affect the result.
     """
     seen: set[tuple[str, str, bool, int]] = set()
     targets: dict[tuple[str, str], dict[str, str]] = {}
     overlays = [one for one in view.snapshot.networks.values() if one.driver == "overlay" and one.subnets]
-    ends = {one.id: {id: end for id in view.nodes if (end := endpoint(view, id, one))[0]} for one in overlays}
+    ends = {one.id: {id: end for id in view.nodes if (end := balancer_address(view, id, one))[0]} for one in overlays}
     for network in sorted(overlays, key=lambda one: (-len(ends[one.id]), one.name)):
         for node, (_, mtu) in ends[network.id].items():
             for other, (address, _) in ends[network.id].items():
@@ -153,10 +163,10 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
 async def _overlays(
     cluster: Cluster, view: NetworkState, pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
-    """Sends small and full-size pings between load balancers."""
+    """Tests the overlay networks by sending small and full-size pings between the nodes' load balancer endpoints."""
 
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:
-        full = endpoint(view, node, network)[1]
+        full = balancer_address(view, node, network)[1]
         smaller = [full - step for step in _STEPS] if any(frozenset((node, id)) in pairs for id in to.values()) else []
         values = {
             "at": balancer_of(network),
@@ -177,21 +187,23 @@ async def _overlays(
     return results
 
 
-def expected(view: NetworkState, network: Network) -> dict[str, Service]:
-    """Returns the services that must resolve on a network: those with settled tasks on it."""
+def resolvable_services(view: NetworkState, network: Network) -> dict[str, Service]:
+    """Returns the services whose DNS names should resolve on a network, by name: those with a task there that has run
+    for longer than ``SETTLE_TIME``.
+    """
     services = view.snapshot.services
-    return {s.name: s for task, _ in view.settled(network) if (s := services.get(task.service_id)) is not None}
+    return {s.name: s for task, _ in view.settled_tasks(network) if (s := services.get(task.service_id)) is not None}
 
 
 async def _names(cluster: Cluster, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
-    """Resolves all services of each network from one task per node."""
+    """Looks up the DNS names of all services on each network, from one task per node."""
     queries: dict[tuple[str, str], set[str]] = {}
     at: dict[tuple[str, str], str] = {}
     for network in view.snapshot.networks.values():
         if network.driver != "overlay" or network.ingress:
             continue
-        names = expected(view, network)
-        first = {task.node_id: task for task, _ in view.settled(network) if task.container_id}
+        names = resolvable_services(view, network)
+        first = {task.node_id: task for task, _ in view.settled_tasks(network) if task.container_id}
         for node, task in first.items():
             if node in view.nodes and node not in view.hung:
                 at[node, task.id] = task.container_id
@@ -211,14 +223,14 @@ def is_in(address: str, network: Network) -> bool:
 
 
 def networks_of(view: NetworkState, task_id: str) -> list[Network]:
-    """Returns the overlays that a task is on."""
+    """Returns the networks that a task is attached to, except the ingress network."""
     task = view.snapshot.tasks.get(task_id)
     attached = {one.network_id for one in task.networks} if task is not None else set()
     return [one for one in view.snapshot.networks.values() if one.id in attached and not one.ingress]
 
 
 def service_of(view: NetworkState, address: str, network: Network) -> Service | None:
-    """Returns the service that an address on a network belongs to."""
+    """Returns the service that has ``address`` as a virtual IP or task IP on a network, if any."""
     for service in relations(view.snapshot).services_on(network):
         if any(one.address.partition("/")[0] == address for one in service.virtual_ips):
             return service

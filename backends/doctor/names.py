@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.doctor.measure import Measurements, expected, is_in, networks_of, service_of
+from backends.doctor.measure import Measurements, is_in, networks_of, resolvable_services, service_of
 from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.faults.view import NetworkState
 from backends.inside import responses
@@ -22,42 +22,49 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
     """Finds names that do not resolve or resolve to the wrong address; one fault covers all affected nodes."""
     affected: dict[tuple[FaultCause, str, str], set[str]] = {}
     for (node, task_id), names in measured.names.items():
-        if names and all(one.result in ("silent", "refused") for one in names):
+        if names and all(lookup.result in ("timed out", "refused") for lookup in names):
             task = view.snapshot.tasks[task_id]
             service, name = view.snapshot.services[task.service_id].name, relations(view.snapshot).task_name(task)
             affected.setdefault((FaultCause.DNS_BROKEN, service, name), set()).add(node)
             continue
         for answer in names:
-            cause, what = _check_answer(view, task_id, answer)
+            cause, text = _check_answer(view, task_id, answer)
             if cause is not None:
-                affected.setdefault((cause, answer.name.removeprefix("tasks."), what), set()).add(node)
-    for (cause, name, what), nodes in affected.items():
+                affected.setdefault((cause, answer.name.removeprefix("tasks."), text), set()).add(node)
+    for (cause, name, text), nodes in affected.items():
         node_names = listing(sorted(map(view.name, nodes)))
         message = {
-            FaultCause.DNS_BROKEN: f"Docker's name server does not answer in {what} on {node_names}.",
-            FaultCause.NAME_NOT_FOUND: f"{name} is not found by name on {node_names}, though its tasks run.",
+            FaultCause.DNS_BROKEN: f"Docker's DNS server does not respond in {text} on {node_names}.",
+            FaultCause.NAME_NOT_FOUND: f"{name} does not resolve on {node_names}, although its tasks are running.",
             FaultCause.AMBIGUOUS_NAME: (
-                f"{name} leads to {what} on {node_names}, too: both have that name on one network."
+                f"{name} also resolves to {text} on {node_names}: both use that name on the same network."
             ),
-            FaultCause.STALE_ENDPOINT: f"{name} still leads to {what} on {node_names}, which no task has any more.",
-            FaultCause.FOREIGN_NAME: f"{name} leads to {what} on {node_names}, which is on none of its networks.",
+            FaultCause.STALE_ENDPOINT: (
+                f"{name} still resolves to {text} on {node_names}, which no longer belongs to any task."
+            ),
+            FaultCause.FOREIGN_NAME: f"{name} resolves to {text} on {node_names}, which is not on any of its networks.",
         }[cause]
         node = view.name(next(iter(nodes))) if len(nodes) == 1 else ""
         fix = command_line("docker service update --force", name) if cause in _FIXED_BY_REDEPLOY else ""
         yield NetworkFault(
-            cause, message, FaultLocation(node, "", name), fix, "", ("asked of 127.0.0.11 in a container there",)
+            cause, message, FaultLocation(node, "", name), fix, "", ("queried 127.0.0.11 from a container there",)
         )
 
 
 def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResult) -> tuple[FaultCause | None, str]:
-    """Compares a DNS answer with the task and virtual IPs on the client's networks."""
+    """Checks a DNS answer that a task received against the swarm's task IPs and virtual IPs.
+
+    Returns (fault cause, the wrong address or its service's name); the cause is ``None`` if the answer is correct.
+    """
     short, networks = answer.name.removeprefix("tasks."), networks_of(view, task_id)
-    service = next((services[short] for network in networks if short in (services := expected(view, network))), None)
+    service = next(
+        (services[short] for network in networks if short in (services := resolvable_services(view, network))), None
+    )
     if service is None or (answer.warning and not answer.addresses):
         return None, ""
     if answer.result == "no such name" or (answer.result == "ok" and not answer.addresses):
         return FaultCause.NAME_NOT_FOUND, ""
-    own = {ip.address.partition("/")[0] for ip in service.virtual_ips} | view.held(service.id)
+    own = {ip.address.partition("/")[0] for ip in service.virtual_ips} | view.task_addresses(service.id)
     for address in answer.addresses if answer.result == "ok" else ():
         if address in own:
             continue
@@ -70,7 +77,9 @@ def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResu
 
 
 def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds services that definitely refer to a service with which they share no network."""
+    """Yields a fault for each service whose environment, command or labels name another service as a host, although the
+    two share no network.
+    """
     index = relations(view.snapshot)
     for caller in view.snapshot.services.values():
         own = {network.id for network in index.networks_of(caller) if not network.ingress}
@@ -80,7 +89,7 @@ def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
                 continue
             yield NetworkFault(
                 FaultCause.NO_COMMON_NETWORK,
-                f"{caller.name} names {called.name} in {host.variable}, but they share no network.",
+                f"{caller.name} refers to {called.name} in {host.variable}, but they share no network.",
                 FaultLocation("", caller.name, called.name),
                 command_line("docker service update --network-add", theirs[0].name, caller.name) if theirs else "",
                 "",

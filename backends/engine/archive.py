@@ -35,7 +35,7 @@ _GO_SPECIAL = 1 << 26 | 1 << 25 | 1 << 24 | 1 << 21 | 1 << 19
 
 
 class _ArchiveConnection(HTTPConnection):
-    """Connection to the private socket of an engine."""
+    """HTTP connection to an engine's Unix socket, for one ``/containers/ID/archive`` request."""
 
     def __init__(self, engine: Caller) -> None:
         super().__init__("docker")
@@ -53,7 +53,7 @@ class _ArchiveConnection(HTTPConnection):
     def send_head(
         self, method: str, container_id: str, path: str, headers: Mapping[str, str], over_folders: bool = False
     ) -> None:
-        """Sends the request line and headers."""
+        """Sends the HTTP request line and headers for the archive at ``path`` in a container."""
         defaults, query = self._engine.defaults, f"path={quote(path, errors='surrogateescape')}"
         query += "" if over_folders else "&noOverwriteDirNonDir=true"
         self.putrequest(
@@ -99,7 +99,7 @@ class _Chunks(io.RawIOBase):
 
 
 async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
-    """Returns a path's metadata, including a symlink's target; ``None`` if the path does not exist."""
+    """Returns the metadata of a path in a container, including a symlink's target; ``None`` if it is missing."""
 
     def request(connection: _ArchiveConnection) -> PathStat:
         connection.send_head("HEAD", container_id, path, {})
@@ -123,12 +123,14 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
         try:
             await engine.call("GET", f"/containers/{segment(container_id)}/json")
         except NotFound as error:
-            raise NotFound("The container is gone.", status=404, original=error.original) from error
+            raise NotFound("The container no longer exists.", status=404, original=error.original) from error
         return None
 
 
 async def read(engine: Caller, container_id: str, path: str, consume: Callable[[BinaryIO], _T]) -> _T:
-    """Runs ``consume`` on the tar stream of a file or folder, in a thread. What it does not read is not transferred."""
+    """Calls ``consume`` in a thread with a tar stream of a file or directory in a container. Unread data is not
+    transferred.
+    """
 
     def request(connection: _ArchiveConnection) -> _T:
         connection.send_head("GET", container_id, path, {})
@@ -140,9 +142,9 @@ async def read(engine: Caller, container_id: str, path: str, consume: Callable[[
 async def write(
     engine: Caller, container_id: str, folder: str, produce: Callable[[BinaryIO], None], over_folders: bool
 ) -> None:
-    """Extracts the tar stream that ``produce`` writes into a folder of the container, in a thread.
+    """Calls ``produce`` in a thread to write a tar stream, and extracts that stream into a container directory.
 
-    A file may replace a folder only with ``over_folders``.
+    A file may replace a directory only if ``over_folders`` is set.
     """
 
     def request(connection: _ArchiveConnection) -> None:

@@ -29,7 +29,9 @@ class Chunked:
         self.ended = False
         """True after the final chunk: the sender ended the stream cleanly."""
         self.ends: list[int] = []
-        """Chunk end offsets in the last result of ``feed``. The engine sends each log message as one chunk."""
+        """Offsets at which HTTP chunks end in the bytes last returned by ``feed``. The engine sends each log message as
+        one chunk.
+        """
 
     @property
     def left(self) -> int:
@@ -68,7 +70,7 @@ class Chunked:
             except ValueError as error:
                 raise BadResponse("The engine's stream is garbled: a chunk has no size.") from error
             if not 0 <= length <= _MAX_CHUNK_SIZE:
-                raise BadResponse("The engine's stream is garbled: a chunk has no sensible size.")
+                raise BadResponse("The engine's stream is garbled: a chunk has an invalid size.")
             position = end + 2
             if length == 0:
                 self.ended = True
@@ -79,7 +81,7 @@ class Chunked:
 
 
 class LineSplitter:
-    """Buffer that joins pieces into complete lines."""
+    """Buffers chunks of bytes and splits them into complete lines."""
 
     def __init__(self) -> None:
         self._rest = bytearray()
@@ -112,10 +114,12 @@ class Frames:
         self._cut_mark = cut_mark
         self._rest = b""
         self._stream, self._left = STDOUT, 0
-        """Stream and remaining bytes of a frame over the limit."""
+        """Stream name and remaining bytes of the current frame, if it exceeds ``FRAME_LIMIT``."""
 
     def feed(self, data: bytes) -> list[tuple[str, bytes]]:
-        """Returns the complete frames so far. Raises ``BadResponse`` for a malformed header."""
+        """Adds received bytes and returns (stream name, payload) for each frame that is now complete. Raises
+        ``BadResponse`` for a malformed header.
+        """
         if self._rest:
             data = self._rest + data
         frames: list[tuple[str, bytes]] = []
@@ -133,7 +137,7 @@ class Frames:
             stream = data[position]
             length = int.from_bytes(data[position + 4 : position + _HEADER], "big")
             if stream > 3 or data[position + 1 : position + 4] != b"\0\0\0":
-                raise BadResponse("The engine's stream is garbled: a frame has no sensible header.")
+                raise BadResponse("The engine's stream is garbled: a frame has an invalid header.")
             end = position + _HEADER + min(length, FRAME_LIMIT)
             if end > size:
                 break
@@ -148,7 +152,7 @@ class Frames:
 
 
 def is_multiplexed(first: bytes) -> bool:
-    """Returns whether a log that starts with the non-empty ``first`` is multiplexed.
+    """Returns whether a log stream is multiplexed, given its first bytes (not empty).
 
     A plain log starts with a digit, because timestamps are always requested, so there is no need to check whether the
     container has a TTY.

@@ -118,7 +118,7 @@ class SdkEngine:
 
     @property
     def socket_path(self) -> str:
-        """Private unix socket that reaches the engine; empty before ``connect``."""
+        """Path of the local Unix socket that leads to the engine; empty before ``connect``."""
         return self._socket_path
 
     @functools.cached_property
@@ -167,7 +167,7 @@ class SdkEngine:
         self._api_version, self._version_body = api_version(body), body
 
     async def info(self) -> EngineInfo:
-        """Fetches the engine's info; its version is as of ``connect``."""
+        """Fetches ``GET /info``. The engine version in the result comes from the last ``connect``."""
 
         def parse(body: bytes, date: str, sent: float) -> EngineInfo:
             info = decode.engine_info(body, self._version_body)
@@ -216,7 +216,7 @@ class SdkEngine:
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Sends a raw request; ``path`` excludes the version prefix.
+        """Sends an Engine API request and returns the decoded response; ``path`` excludes the version prefix.
 
         Returns several JSON documents as a list, an empty body as ``None``, and other text unchanged.
         """
@@ -260,7 +260,9 @@ class SdkEngine:
 
     @contextlib.asynccontextmanager
     async def stats(self, container_id: str) -> AsyncIterator[AsyncIterator[Json]]:
-        """Streams raw samples, about one per second. If several are queued, only the newest is delivered."""
+        """Streams a container's ``docker stats`` samples as JSON, about one per second. If several are queued, only the
+        newest is delivered.
+        """
         from backends.engine.streams import STATS_CAPACITY, SampleParser
 
         path = f"/containers/{paths.segment(container_id)}/stats"
@@ -299,7 +301,7 @@ class SdkEngine:
         return self._track(await execs.attach(self, container_id))
 
     def _track(self, session: HijackedExec) -> HijackedExec:
-        """Tracks a session until it is closed."""
+        """Registers an exec session so that ``aclose`` closes it if it is still open."""
         self._execs.add(session)
         session.on_close(lambda: self._execs.discard(session))
         return session
@@ -344,19 +346,19 @@ class SdkEngine:
         return f"/v{self._api_version}{path}" if self._api_version and not _VERSION.match(path) else path
 
     async def _node(self) -> str:
-        """Returns the engine's node ID, which its containers, volumes and local networks are tagged with."""
+        """Returns the engine's swarm node ID, fetching ``/info`` on first use; empty outside a swarm."""
         if self._node_id is None:
             await self.info()
         return self._node_id or ""
 
     async def _fetch(self, path: str, limit: float, parse: Callable[[bytes], _T], *, prefix: bool = True) -> _T:
-        """Returns the decoded body of a ``GET``."""
         return await self._fetch_timed(path, limit, lambda body, date, sent: parse(body), prefix=prefix)
 
     async def _fetch_timed(self, path: str, limit: float, parse: _Decoder[_T], *, prefix: bool = True) -> _T:
-        """Sends a ``GET`` and decodes the response off the event loop; a prefetched response is used once.
+        """Sends a ``GET`` and returns the result of ``parse(body, Date header, time sent)``.
 
-        ``parse`` receives the body, the ``Date`` header and the time of the request.
+        A response that was prefetched at startup replaces the first request for its path. Large bodies are parsed in a
+        worker thread.
         """
         prefetched = self._prefetch if self._prefetch and self._prefetch.socket_path == self._socket_path else None
         small = prefetched.take_small(path) if prefetched is not None else None
@@ -388,7 +390,7 @@ class SdkEngine:
 
     @property
     def _direct(self) -> DirectClient | None:
-        """Client for reads that needs no thread; only the SSH transport has one."""
+        """The asyncio HTTP client for GET requests without a worker thread; ``None`` unless the transport is SSH."""
         return getattr(self._transport, "direct", None)
 
     def _build_get(self, path: str) -> bytes:
@@ -441,7 +443,10 @@ class SdkEngine:
         method: str = "GET",
         headers: Mapping[str, str] | None = None,
     ) -> AsyncIterator[AsyncIterator[_B]]:
-        """Opens a stream. An ``endless`` stream never drops items, and its end counts as a lost connection."""
+        """Opens a streaming API request and yields an iterator over batches of parsed items.
+
+        An ``endless`` stream, such as ``/events``, never drops items, and its end counts as a lost connection.
+        """
         from backends.engine.streams import Batches, Channel, Reader
 
         channel: Channel[_T] = Channel(capacity, dropping=not endless)
@@ -488,7 +493,9 @@ class SdkEngine:
         channel: Channel[_T],
         what: str,
     ) -> asyncio.Task[None]:
-        """Opens an endless stream without a thread; returns the task that feeds the channel."""
+        """Opens a never-ending stream, such as ``/events``, without a worker thread. Returns the task that puts the
+        parsed items into ``channel``.
+        """
         from backends.engine.streams import Overflow
 
         def on_data(data: bytes) -> None:
@@ -496,12 +503,12 @@ class SdkEngine:
             try:
                 channel.put(parser.feed(data))
             except Overflow:
-                raise Disconnected(f"The {what} came faster than they could be taken in.") from None
+                raise Disconnected(f"The {what} arrived faster than they could be processed.") from None
 
         def on_done(reading: asyncio.Task[None]) -> None:
             self._following.discard(reading)
             error = None if reading.cancelled() else reading.exception()
-            lost = Disconnected(f"The connection ended while the {what} were read.", original=str(error or ""))
+            lost = Disconnected(f"The connection closed while reading the {what}.", original=str(error or ""))
             channel.end(error if isinstance(error, BackendError) else lost)
 
         request = self._build_get(self._versioned(f"{path}?{urlencode(params)}" if params else path))

@@ -1,4 +1,4 @@
-"""Traffic counters of one engine, from which ``Budget`` is built."""
+"""Counts the API requests, response bytes and transfer time of one engine connection."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import time
 from types import MappingProxyType
 
 from backends.api import Budget
-from backends.engine.paths import family
+from backends.engine.paths import path_template
 
 #: Rate in bytes per second below which time does not count as transfer time: the engine itself is stalling.
 _MIN_RATE = 1000.0
@@ -25,27 +25,31 @@ class Counter:
         self._parts = 0
 
     def request(self, method: str, path: str) -> None:
-        """Counts a request by its path; methods other than GET are prefixed to the path."""
-        name = family(path) if method == "GET" else f"{method} {family(path)}"
+        """Counts one API request under its endpoint. Methods other than GET are counted separately, as ``METHOD
+        endpoint``.
+        """
+        name = path_template(path) if method == "GET" else f"{method} {path_template(path)}"
         with self._lock:
             self._requests += 1
             self._by_path[name] = self._by_path.get(name, 0) + 1
 
     def received(self, size: int) -> None:
-        """Counts ``size`` bytes of a body."""
+        """Adds ``size`` to the count of response body bytes."""
         with self._lock:
             self._bytes += size
 
     def arrived(self, since: float, size: int) -> None:
-        """Records ``size`` bytes that just arrived, awaited from monotonic time ``since``.
+        """Records the arrival of ``size`` bytes after a wait that began at monotonic time ``since``.
 
-        Overlapping waits for several responses count once.
+        If waits for several responses overlap, the overlapping time is counted once.
         """
         self._parts += 1
         self._add_transfer_time(since, size / _MIN_RATE)
 
     def slow(self, since: float) -> None:
-        """Records that the connection has been too slow for any response from ``since`` until now."""
+        """Counts the time from ``since`` until now as transfer time, because the connection was too slow to deliver any
+        response.
+        """
         self._add_transfer_time(since, float("inf"))
 
     def _add_transfer_time(self, since: float, max_seconds: float) -> None:
@@ -56,7 +60,9 @@ class Counter:
 
     @property
     def arriving(self) -> float:
-        """Seconds spent receiving responses. Timeouts exclude them, so a slow link is not mistaken for a dead one."""
+        """Total seconds spent receiving responses. Timeouts exclude this time, so that a slow connection is not
+        mistaken for a dead one.
+        """
         return self._arriving
 
     @property

@@ -29,7 +29,8 @@ CHUNK = 256 * 1024
 async def hijack(
     socket_path: str, defaults: RequestDefaults, path: str, body: bytes, limit: float
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Sends the request and returns the raw connection once the engine accepts it.
+    """Sends a ``POST`` with ``Upgrade: tcp``, as exec and attach require, and returns the raw connection once the
+    engine accepts it.
 
     Output that directly follows the headers stays in the reader.
     """
@@ -69,8 +70,11 @@ async def _error_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> 
 
 #: Shells in the order in which they are tried.
 SHELLS = ("bash", "ash", "sh")
-#: ``sh`` script that prints the first available shell on one line, then execs it.
-_EXEC_SHELL_SCRIPT = f"for _shell in {' '.join(SHELLS)}; do command -v $_shell && exec $_shell; done"
+#: ``sh`` script that prints the first working shell on one line, then execs it. Each shell prints its own path, so one
+#: that is installed but cannot start, for example for lack of a library, is skipped.
+_EXEC_SHELL_SCRIPT = (
+    f'for _shell in {" ".join(SHELLS)}; do $_shell -c "command -v $_shell" 2>/dev/null && exec $_shell; done'
+)
 #: Variables that every ``sh`` passes on unchanged: dash drops names like ``node.role``, and bash drops its prompts.
 _PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.ASCII)
 #: Detach sequence that is never typed (NUL). The engine holds back the first key of the sequence until the next key
@@ -78,7 +82,7 @@ _PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.A
 _DETACH_KEYS = "ctrl-@,ctrl-],ctrl-@,ctrl-]"
 _START_LIMIT = 15.0
 _PROBE_LIMIT = 10.0
-_PROBE_TIMED_OUT = "The container did not answer while a shell was looked for."
+_PROBE_TIMED_OUT = "The container did not respond while searching for a shell."
 #: Seconds within which a command normally exits after its output ends: its pipes stay open while it runs.
 _EXIT_TIMEOUT = 5.0
 #: Seconds between attempts to resize the terminal of a command that is still starting.
@@ -96,11 +100,11 @@ class ContainerGone(BackendError):
 
 
 class Caller(Protocol):
-    """Part of an engine that this module uses; ``SdkEngine`` implements it."""
+    """The subset of the engine interface that this module uses; ``SdkEngine`` implements it."""
 
     @property
     def socket_path(self) -> str:
-        """Private unix socket that reaches the engine."""
+        """Path of the local Unix socket that leads to the engine."""
 
     @property
     def api_version(self) -> str:
@@ -111,11 +115,13 @@ class Caller(Protocol):
         """Path prefix and headers for all requests."""
 
     async def call(self, method: str, path: str, *, body: Json = None, timeout: float | None = None) -> Json:
-        """Sends one request."""
+        """Sends an Engine API request and returns the decoded response."""
 
 
 class HijackedExec:
-    """Implements ``backends.api.ExecSession``."""
+    """A running ``docker exec`` command and the raw connection to its input and output. Implements
+    ``backends.api.ExecSession``.
+    """
 
     def __init__(
         self,
@@ -141,15 +147,14 @@ class HijackedExec:
 
     @property
     def exec_id(self) -> str:
-        """ID of the exec instance."""
         return self._id
 
     def on_close(self, listener: Callable[[], Awaitable[None] | None]) -> None:
         self._listeners.append(listener)
 
     async def read_shell_name(self) -> bool:
-        """Reads the line printed by ``_EXEC_SHELL_SCRIPT``, stores it as the command, and returns whether it is a
-        shell.
+        """Reads the first output line, in which ``_EXEC_SHELL_SCRIPT`` names the shell it started, and stores the name
+        in ``command``. Returns false if the line is not a known shell.
         """
         try:
             async with asyncio.timeout(_PROBE_LIMIT):
@@ -162,7 +167,7 @@ class HijackedExec:
         return self._command[0] in SHELLS
 
     async def read(self) -> bytes:
-        """Returns the next bytes of output; ``b""`` at the end. Raises ``BadAnswer`` for a garbled stream."""
+        """Returns the next bytes of output; ``b""`` at the end. Raises ``BadResponse`` for a garbled stream."""
         return (await self.read_stream())[1]
 
     async def read_stream(self) -> tuple[str, bytes]:
@@ -182,12 +187,14 @@ class HijackedExec:
         return self._pieces.popleft()
 
     async def write(self, data: bytes) -> None:
-        """Sends input with back pressure. Raises ``Disconnected`` once the command no longer accepts input."""
+        """Writes to the command's standard input, waiting if the buffer is full. Raises ``Disconnected`` once the
+        command no longer accepts input.
+        """
         try:
             self._writer.write(data)
             await self._writer.drain()
         except OSError as error:
-            raise Disconnected("The command takes no more input: it has ended.", original=str(error)) from error
+            raise Disconnected("The command has exited and accepts no more input.", original=str(error)) from error
 
     async def write_eof(self) -> None:
         with contextlib.suppress(OSError):
@@ -213,10 +220,11 @@ class HijackedExec:
                 return
 
     async def wait(self) -> int:
-        """Waits for the exit code.
+        """Waits for the command to exit and returns its exit code.
 
-        Raises ``ContainerGone`` if the code can never be known. Raises ``Disconnected`` if the output ended but the
-        command is still running: its connection was lost, though the engine may be back.
+        Raises ``ContainerGone`` if the exit code is permanently unavailable. Raises ``Disconnected`` if the output
+        ended but the command is still running, which means that the session's connection was lost, even if the engine
+        is reachable again.
         """
         pause, waited = 0.01, 0.0
         while self._code is None:
@@ -227,7 +235,7 @@ class HijackedExec:
                 break
             if self._ended.is_set():
                 if waited > _EXIT_TIMEOUT:
-                    raise Disconnected("The connection to the command was lost, and it runs on there.")
+                    raise Disconnected("The connection to the command was lost; it is still running in the container.")
                 await asyncio.sleep(pause)  # the engine closes the output shortly before it records the code
                 waited += pause
                 pause = min(pause * 2, 1.0)
@@ -240,8 +248,8 @@ class HijackedExec:
     async def close(self) -> None:
         """Closes the connection.
 
-        The engine sends no SIGHUP and would let the command run forever, so an open terminal is first sent ctrl-c, then
-        ctrl-d until the command exits, for about a second at most.
+        The engine sends no SIGHUP, so the command could run forever. If the session has an open terminal, this method
+        first sends ctrl-c, then repeats ctrl-d until the command exits, for about a second at most.
         """
         if self._closed:
             return
@@ -276,7 +284,9 @@ class HijackedExec:
         try:
             state = await self._engine.call("GET", f"/exec/{self._id}/json")
         except NotFound as error:
-            raise ContainerGone("The container is gone, and the command with it.", original=error.original) from error
+            raise ContainerGone(
+                "The container no longer exists; the command ended with it.", original=error.original
+            ) from error
         except ApiError as error:
             if "not running" in error.original or "not running" in str(error):
                 raise ContainerGone("The container stopped while the command ran.", original=error.original) from error
@@ -332,9 +342,9 @@ async def start(engine: Caller, container_id: str, request: ExecRequest) -> Hija
 
 
 async def _start_shell_directly(engine: Caller, container_id: str, request: ExecRequest) -> HijackedExec | None:
-    """Finds and starts the shell in a single exec, since each one takes as long as a whole ``docker exec``.
+    """Finds and starts a shell with a single exec, saving the round trip of a separate search.
 
-    Returns ``None`` if ``sh`` cannot do that or would alter the environment.
+    Returns ``None`` if ``sh`` cannot start the shell or would alter the environment variables.
     """
     try:
         container = await engine.call("GET", f"/containers/{segment(container_id)}/json")
@@ -357,19 +367,19 @@ async def _start_shell_directly(engine: Caller, container_id: str, request: Exec
 
 
 async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> str:
-    """Finds the first of bash, ash and sh that can be run. Raises ``NoShell``.
+    """Returns the first of bash, ash and sh that runs in a container. Raises ``NoShell``.
 
-    One probe with ``sh`` is enough for nearly all containers; without ``sh``, each shell is tried in turn.
+    One exec of ``sh`` is enough for nearly all containers; without ``sh``, each shell is tried in turn.
     """
-    names = " || ".join(f"command -v {name}" for name in SHELLS)
+    names = " || ".join(f"{name} -c 'command -v {name}' 2>/dev/null" for name in SHELLS)
     code, output = await _probe(engine, container_id, ("sh", "-c", names), user)
     shell = output.strip().rpartition("/")[2]
     if code == 0 and shell in SHELLS:
         return shell
     if "chdir to cwd" in output:
         raise BackendError(
-            "Nothing can be started in this container: its working folder is gone, or may not be entered.",
-            hint="dnet-tui exec --workdir / starts elsewhere.",
+            "Cannot start anything in this container: its working directory is missing or not accessible.",
+            hint="Use another directory with: dnet-tui exec --workdir /",
             original=output,
         )
     for name in SHELLS:
@@ -377,13 +387,13 @@ async def find_shell(engine: Caller, container_id: str, *, user: str = "") -> st
         if code == 0:
             return name
     raise NoShell(
-        f"There is no shell in this container: none of {', '.join(SHELLS)} is in its path.",
-        hint="A shell with tools (X, or exec --tools) opens beside it; or name a program that it has.",
+        f"There is no shell in this container: none of {', '.join(SHELLS)} is in its PATH.",
+        hint="Open a debug shell (X, or exec --tools), or specify a program that is in the image.",
     )
 
 
 async def _probe(engine: Caller, container_id: str, command: tuple[str, ...], user: str) -> tuple[int, str]:
-    """Runs a short command and returns (exit code, output); the code is 127 if the command is not found."""
+    """Runs a short command in a container; returns (exit code, output), with code 127 if it is not found."""
     request = ExecRequest(command, tty=False, stdin=False, user=user)
     try:
         async with asyncio.timeout(_PROBE_LIMIT):
@@ -428,7 +438,7 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
     created = await engine.call("POST", f"/containers/{segment(container_id)}/exec", body=spec)
     exec_id = created.get("Id") if isinstance(created, dict) else None
     if not isinstance(exec_id, str) or not exec_id:
-        raise Disconnected("The engine made no exec instance.", original=str(created)[:400])
+        raise Disconnected("The engine did not create an exec instance.", original=str(created)[:400])
     path = f"/v{engine.api_version}/exec/{segment(exec_id)}/start"
     reader, writer = await hijack(
         engine.socket_path, engine.defaults, path, msgspec.json.encode(start_spec), _START_LIMIT
@@ -437,9 +447,9 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
 
 
 def _has_console_size(version: str) -> bool:
-    """Returns whether the window size can be set at start.
+    """Whether an API version accepts the terminal size when an exec starts.
 
-    ``ConsoleSize`` needs API 1.42; older engines are resized afterwards.
+    ``ConsoleSize`` needs API 1.42; with older engines, the terminal is resized afterwards.
     """
     major, _, minor = version.partition(".")
     return (int(major), int(minor)) >= (1, 42)

@@ -9,7 +9,9 @@ from msgspec import Struct
 
 
 class Timeouts(Struct, frozen=True):
-    """Timeouts in seconds. Without quorum, a write hangs for 10 to 20 s before the engine reports the error."""
+    """Timeouts for Engine API requests, in seconds. ``write`` is long because, without quorum, a change hangs for 10 to
+    20 s before the engine reports the error.
+    """
 
     read: float = 10.0
     listing: float = 20.0
@@ -23,14 +25,19 @@ class Timeouts(Struct, frozen=True):
     """Timeout for a pull's headers, which the engine sends once the registry has responded."""
 
     def header(self, what: str) -> float:
-        """Returns the header timeout for an ``events``, ``log``, ``statistics`` or ``progress`` stream."""
+        """Returns the seconds to wait for the response headers of a stream. ``what`` is ``events``, ``log``,
+        ``statistics`` or ``progress``.
+        """
         if what == "progress":
             return self.progress
         return min(self.events, self.stream) if what == "events" else self.stream
 
 
 class Deadline:
-    """Deadline ``limit`` seconds from now, extended by however much ``excluded_time()`` grows in the meantime."""
+    """A deadline ``limit`` seconds from now, with a clock that can be paused.
+
+    ``excluded_time()`` returns a running total of seconds that do not count, such as time spent receiving data.
+    """
 
     __slots__ = ("_end", "_excluded_time")
 

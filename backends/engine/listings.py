@@ -1,4 +1,4 @@
-"""Paths of the first requests. Imports nothing, so that the prefetch can start before the heavy imports."""
+"""Engine API paths requested at startup. Imports nothing, so that the requests can start before the slow imports."""
 
 from __future__ import annotations
 

@@ -29,10 +29,10 @@ CUT = f" [line cut at {LINE_LIMIT // 1024} KiB]"
 
 
 class LogParser:
-    """Parses the bytes of one log into ``LogLine`` values.
+    """Parses the byte stream of a container, task or service log into ``LogLine`` values.
 
-    ``details`` means that each line carries attributes (service and task logs). With ``keep_details``, all attributes
-    except the swarm's own are included in the text.
+    ``details`` means that each line starts with ``key=value`` attributes, as in service and task logs. With
+    ``keep_details``, all attributes except Swarm's own are included in the text.
     """
 
     def __init__(self, source: str = "", *, details: bool = False, keep_details: bool = False) -> None:
@@ -42,14 +42,16 @@ class LogParser:
         self._started = False
         self._raw: list[bytes] = []
         self._raw_size = 0
-        self._continued: _Unfinished | None = None
-        """The line that the buffered bytes continue, if they are the rest of an overlong message."""
-        self._open: dict[tuple[str, str], _Unfinished] = {}
+        self._continued: _PartialLine | None = None
+        """The unfinished log line that the buffered bytes continue, if they are the rest of an overlong message."""
+        self._open: dict[tuple[str, str], _PartialLine] = {}
         self._second, self._epoch = (b"", b""), 0
         self._attributes: tuple[bytes, tuple[str, str, str]] = (b"", ("", "", ""))
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[LogLine]:
-        """Returns the lines that are complete."""
+        """Adds received bytes and returns the log lines that are now complete. ``ends`` are the offsets in ``data`` at
+        which HTTP chunks end.
+        """
         if not self._started:
             if not data:
                 return []
@@ -96,7 +98,7 @@ class LogParser:
         if self._raw_size > FRAME_LIMIT:
             self._continued = self._flush(False, lines)
 
-    def _flush(self, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
+    def _flush(self, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
         """Parses the buffered bytes, which contain no newline, as one message."""
         if not self._raw:
             self._continued = None
@@ -105,10 +107,11 @@ class LogParser:
         self._raw, self._raw_size = [], 0
         return self._parse_message(STDOUT, message, whole, lines)
 
-    def _parse_message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _Unfinished | None:
-        """Parses one engine message; ``whole`` means that a newline ended it.
+    def _parse_message(self, stream: str, message: bytes, whole: bool, lines: list[LogLine]) -> _PartialLine | None:
+        """Parses one log message from the engine and appends its complete lines to ``lines``.
 
-        Otherwise returns the unfinished line, which the next part continues.
+        ``whole`` is true if the message ended with a newline. If not, returns the unfinished line, which the next
+        message continues.
         """
         pending, self._continued = self._continued, None
         if pending is not None:
@@ -127,7 +130,7 @@ class LogParser:
                 if whole and len(text) <= LINE_LIMIT and b"\n" not in text:
                     lines.append(LogLine(time, stream, _decode(text), source, node, nanos))
                     return None
-                pending = self._open[stream, source] = _Unfinished(time, nanos, stream, source, node)
+                pending = self._open[stream, source] = _PartialLine(time, nanos, stream, source, node)
         lines += pending.add(text, whole)
         if whole:
             del self._open[stream, pending.source]
@@ -149,7 +152,7 @@ class LogParser:
         return self._epoch + nanos / 1e9, nanos, message[match.end() :]
 
     def _origin(self, message: bytes) -> tuple[str, str, bytes]:
-        """Splits a message without its timestamp into (task or container, node, text)."""
+        """Splits a log message, after its timestamp, into (task or container ID, node ID, text)."""
         if not self._details:
             return self._source, "", message
         attributes, space, text = message.partition(b" ")
@@ -163,8 +166,8 @@ class LogParser:
         return task or self._source, node, text
 
 
-class _Unfinished:
-    """Line whose end has not arrived yet. Holds at most ``LINE_LIMIT`` bytes."""
+class _PartialLine:
+    """A log line whose end has not arrived yet. Buffers at most ``LINE_LIMIT`` bytes."""
 
     __slots__ = ("_cut", "_text", "nanos", "node", "source", "stream", "time")
 
@@ -172,12 +175,14 @@ class _Unfinished:
         self.time, self.nanos, self.stream, self.source, self.node = time, nanos, stream, source, node
         self._text = b""
         self._cut = False
-        """True once the truncated line has been returned: the rest is dropped."""
+        """True once the line has been returned in truncated form for being too long; its remaining bytes are dropped.
+        """
 
     def add(self, data: bytes, whole: bool) -> list[LogLine]:
-        """Adds a part, the last one if ``whole``, and returns the lines that are complete or have reached the limit.
+        """Appends data and returns the lines that are complete or have reached the limit. ``whole`` marks the final
+        part.
 
-        There can be several if the log driver keeps newlines inside a message.
+        There can be several lines if the log driver keeps newlines inside a message.
         """
         texts: list[str] = []
         parts = data.split(b"\n") if b"\n" in data else [data]  # much faster than splitting
@@ -194,9 +199,9 @@ class _Unfinished:
         return [LogLine(self.time, self.stream, text, self.source, self.node, nanos) for nanos, text in numbered]
 
     def _overflow(self) -> Iterator[str]:
-        """Removes and yields the text over the limit.
+        """Yields and removes buffered text until at most ``LINE_LIMIT`` bytes remain.
 
-        A progress bar is split at a carriage return, which preserves its last state.
+        The text is split at a carriage return if possible, so that a progress bar keeps its last state.
         """
         while len(self._text) - self._text.endswith(b"\r") > LINE_LIMIT:
             end = self._text.rfind(b"\r", 1, LINE_LIMIT + 1)
@@ -210,7 +215,7 @@ class _Unfinished:
 
 
 def _epoch(second: bytes, zone: bytes) -> int:
-    """Parses a timestamp. Raises ``ValueError`` if it is invalid."""
+    """Converts ``YYYY-MM-DDTHH:MM:SS`` and a UTC offset to seconds since the epoch. Raises ``ValueError``."""
     year, month, day = int(second[:4]), int(second[5:7]), int(second[8:10])
     seconds = timegm((year, month, day, int(second[11:13]), int(second[14:16]), int(second[17:])))
     if zone == b"Z":
@@ -220,10 +225,7 @@ def _epoch(second: bytes, zone: bytes) -> int:
 
 
 def _may_start_message(data: bytes) -> bool:
-    """Returns whether ``data`` could be the start of a message.
-
-    It may be short or empty if the rest has not arrived.
-    """
+    """Whether ``data`` starts with a log timestamp, or could do so once more bytes arrive."""
     return _STAMP.match(data) is not None or (len(data) < _STAMP_SIZE and (not data or data[:1].isdigit()))
 
 

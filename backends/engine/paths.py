@@ -50,17 +50,19 @@ def listing(kind: Kind) -> str:
     try:
         return LISTINGS[kind.value]
     except KeyError:
-        raise Unsupported(f"No engine lists objects of the kind {kind.value}.") from None
+        raise Unsupported(f"The engine cannot list objects of kind {kind.value}.") from None
 
 
 def inspection(key: Key) -> str:
-    """Returns path and query that inspect one object. Raises ``Unsupported`` for stacks, which exist in labels only."""
+    """Returns the path and query for inspecting an object. Raises ``Unsupported`` for stacks, which exist only as
+    labels on other objects.
+    """
     if key.kind is Kind.SWARM:
         return SWARM
     if key.kind is Kind.ENGINE:
         return INFO
     if key.kind not in _INSPECTIONS:
-        raise Unsupported(f"No engine knows objects of the kind {key.kind.value}: they are made of labels.")
+        raise Unsupported(f"The engine has no objects of kind {key.kind.value}: they are derived from labels.")
     # An image's name may contain slashes, which its route accepts unquoted.
     name = local_name(key)
     safe = quote(name, safe=":@/") if key.kind is Kind.IMAGE and ".." not in name else segment(name)
@@ -70,14 +72,14 @@ def inspection(key: Key) -> str:
 def logs(key: Key) -> str:
     """Returns the path of an object's log. Raises ``Unsupported`` for kinds without one."""
     if key.kind not in _LOGS:
-        raise Unsupported(f"Only containers, tasks and services have logs, no {key.kind.value}.")
+        raise Unsupported(f"A {key.kind.value} has no logs: only containers, tasks and services do.")
     return _LOGS[key.kind].format(segment(key.id))
 
 
 def log_query(key: Key, options: LogOptions) -> dict[str, str]:
-    """Returns the query for an object's log.
+    """Returns the query parameters for a ``/logs`` request.
 
-    It always requests timestamps, and details if they identify the task and node.
+    Timestamps are always requested. So are details for service and task logs, where they identify the task and node.
     """
     query = {
         "stdout": "1",
@@ -96,12 +98,14 @@ def log_query(key: Key, options: LogOptions) -> dict[str, str]:
 
 
 def local_name(key: Key) -> str:
-    """Returns the name that the node's own engine uses: for volumes and images, the ID without the node prefix."""
+    """Returns an object's ID or name as its engine knows it. Volume and image keys have a ``NODE/`` prefix, which is
+    removed.
+    """
     return key.id.partition("/")[2] if key.kind in _PER_NODE and "/" in key.id else key.id
 
 
-def family(path: str) -> str:
-    """Returns ``path`` without query and with IDs replaced: ``/networks/{id}``, so that requests can be counted."""
+def path_template(path: str) -> str:
+    """Returns ``path`` without its query and with IDs replaced (``/networks/{id}``), for request statistics."""
     parts = path.partition("?")[0].split("/")
     for index in range(2, len(parts)):
         if parts[index - 1] in _COLLECTIONS and parts[index] not in _ACTIONS:

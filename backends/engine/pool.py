@@ -36,7 +36,7 @@ class CallPool:
     def __init__(
         self, size: int = 4, threads: ThreadPool = THREAD_POOL, excluded_time: Callable[[], float] = lambda: 0.0
     ) -> None:
-        """``excluded_time`` returns the total seconds so far that do not count towards timeouts."""
+        """``excluded_time()`` returns a running total of seconds that do not count towards the timeouts of calls."""
         self._size, self._threads, self._excluded_time = size, threads, excluded_time
         self._jobs: deque[_Job] = deque()
         self._lock = threading.Lock()
@@ -68,14 +68,14 @@ class CallPool:
                 return future.result()
         finally:
             future.cancel()
-        raise TimedOut(f"The engine did not answer {what} within {limit:.3g} s.")
+        raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.")
 
     def close(self) -> None:
         """Rejects new calls. Running calls finish or are abandoned by their callers."""
         self._closed = True
 
     def _work(self) -> None:
-        """Drains the queue on a shared thread."""
+        """Runs queued calls on the current worker thread until the queue is empty."""
         while (job := self._next()) is not None:
             if not job.future.cancelled():
                 _run_job(job)
@@ -97,7 +97,7 @@ def _retrieve_exception(future: asyncio.Future[Any]) -> None:
 def _run_job(job: _Job) -> None:
     try:
         if (left := job.deadline.left) <= 0:
-            raise TimedOut("The engine is busy with other questions.")
+            raise TimedOut("The engine is busy with other requests.")
         result = job.function(left)
     except BaseException as error:
         _settle(job, None, error)

@@ -1,4 +1,4 @@
-"""Fetches the first responses while the UI is still being imported.
+"""Sends the first Engine API requests at startup, while the UI is still being imported.
 
 Uses only standard library sockets: importing the docker SDK takes about 100 ms, longer than the engine needs to list a
 thousand containers.
@@ -39,18 +39,19 @@ class _Pending:
 
 
 class Prefetch:
-    """Pending responses by path. Each can be taken once."""
+    """Responses to the API requests that are sent in the background at startup, by path. Each can be consumed once."""
 
     def __init__(self, socket_path: str, responses: dict[str, _Pending]) -> None:
         self.socket_path = socket_path
         self.started = time.time()
-        """Request time in seconds since the epoch: the responses do not reflect later events."""
+        """When the prefetch requests were sent, in seconds since the epoch. The responses may not reflect later events.
+        """
         self.shown = threading.Event()
         """Set by the UI after the first paint.
 
-        Until then, for at most :data:`FIRST_PAINT_TIMEOUT` seconds, all other requests wait: they need the SDK, and
-        importing it on another thread would compete with the first paint for the GIL. A missing or bad response ends
-        the wait.
+        Until then, for at most :data:`FIRST_PAINT_TIMEOUT` seconds, requests that were not prefetched wait: they need
+        the Docker SDK, and importing it on another thread would compete with the first paint for the GIL. The wait also
+        ends if a prefetched response is missing or invalid.
         """
         self.decoded: dict[str, Any] = {}
         """Listings already decoded for the first paint, by path, so that they are not decoded twice."""
@@ -63,15 +64,20 @@ class Prefetch:
         return all(response.done.wait(end - time.monotonic()) for response in self._responses.values())
 
     def peek(self, path: str) -> bytes:
-        """Returns a body without taking it; empty if there is no successful response."""
+        """Returns the prefetched response body for ``path`` without consuming it; empty if there is no successful
+        response.
+        """
         return self._responses[path].body or b""
 
     def has(self, path: str) -> bool:
-        """Returns whether ``path`` was requested and has not been taken yet."""
+        """Returns whether ``path`` was requested and its response has not been consumed yet."""
         return path in self._responses
 
     def take_small(self, path: str) -> bytes | None:
-        """Returns a body that has arrived and can be decoded inline, else ``None``. Never blocks."""
+        """Returns a response body if it has arrived and is small enough to decode inline, else ``None``.
+
+        Never blocks.
+        """
         response = self._responses.get(path)
         if response is None or not response.done.is_set() or response.body is None:
             return None
@@ -85,9 +91,10 @@ class Prefetch:
         return response is None or response.done.wait(timeout)
 
     def take(self, path: str, timeout: float) -> bytes | None:
-        """Waits up to ``timeout`` seconds for the body. Blocks, so call it on a thread.
+        """Waits up to ``timeout`` seconds for the prefetched response body for ``path``, and consumes it. Blocks, so
+        call it on a thread.
 
-        Returns ``None`` if there is no successful response; the caller then repeats the request and gets the error.
+        Returns ``None`` if the request failed or the response is too old; the caller then repeats the request.
         """
         with self._lock:
             response = self._responses.pop(path, None)
@@ -98,8 +105,11 @@ class Prefetch:
 
 
 def prefetch(socket_path: str, paths: Sequence[str], timeout: float = 10.0) -> Prefetch:
-    """Requests ``paths`` (unversioned, e.g. ``/containers/json?all=true``) at once, one daemon thread each. Where the
-    response to ``/version`` shows an engine that is newer than we support, the others are repeated with our version."""
+    """Requests ``paths`` (unversioned, e.g. ``/containers/json?all=true``) concurrently, one daemon thread each.
+
+    If ``/version`` reports a newer API than this program supports, the other requests are repeated with the highest
+    supported version.
+    """
     responses = {path: _Pending() for path in paths}
     defaults = defaults_for(f"unix://{socket_path}")
     for path, response in responses.items():
@@ -147,11 +157,11 @@ def get(socket_path: str, defaults: RequestDefaults, path: str, timeout: float) 
 
 
 def _set_timeout(connection: socket.socket, left: float) -> None:
-    """Sets the timeout in the kernel: with Python's own socket timeout, ``MSG_WAITALL`` would not wait for all
-    bytes.
+    """Sets a socket's timeout with ``SO_RCVTIMEO`` and ``SO_SNDTIMEO``. With ``socket.settimeout``, ``MSG_WAITALL``
+    would not wait for all bytes.
     """
     if left <= 0:
-        raise TimeoutError("the answer takes too long")
+        raise TimeoutError("the response timed out")
     seconds = max(left, 0.001)
     span = struct.pack("@ll", int(seconds), int(seconds % 1 * 1e6))
     for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
@@ -185,19 +195,19 @@ class ResponseParser:
             self._head = head
             if not separator:
                 if len(head) > _CHUNK:
-                    raise ValueError("no good answer")
+                    raise ValueError("bad response")
                 return
             self._parse_head(head)
         if self._chunks is not None:
             try:
                 data = self._chunks.feed(data)
             except BadResponse as error:
-                raise ValueError("no good answer") from error
+                raise ValueError("bad response") from error
             self.complete = self._chunks.ended
         self._body.append(data)
         self._size += len(data)
         if self._size > _MAX_RESPONSE_BYTES:
-            raise ValueError("the answer is too large")
+            raise ValueError("the response is too large")
         if self._length is not None:
             self.complete = self._size >= self._length
 
@@ -205,7 +215,7 @@ class ResponseParser:
         """Returns the body. Raises ``ValueError`` if it is incomplete."""
         framed = self._chunks is not None or self._length is not None
         if not self._head_parsed or (framed and not self.complete):
-            raise ValueError("the answer is cut off")
+            raise ValueError("the response is truncated")
         return b"".join(self._body)
 
     def _parse_head(self, head: bytes) -> None:
@@ -213,7 +223,7 @@ class ResponseParser:
         lines = head.split(b"\r\n")
         status = lines[0].split(b" ", 2)
         if len(status) < 2 or not status[0].startswith(b"HTTP/1.") or status[1] != b"200":
-            raise ValueError("no good answer")
+            raise ValueError("bad response")
         for line in lines[1:]:
             name, _, value = line.partition(b":")
             name, value = name.strip().lower(), value.strip().lower()

@@ -1,7 +1,7 @@
-"""Defaults for every request: the path prefix of the engine's address, the API version and docker's custom headers.
+"""Defaults for every Engine API request: the URL path prefix, the API version and custom HTTP headers.
 
-The docker CLI sends these headers with every request, including streams and execs, and a proxy in front of the engine
-may require them.
+The docker CLI sends the user's custom headers with every request, including streams and execs, and a proxy in front of
+the engine may require them.
 """
 
 from __future__ import annotations
@@ -26,13 +26,15 @@ HIGHEST_API = "1.55"
 
 @dataclass(frozen=True, slots=True)
 class RequestDefaults:
-    """Path prefix and headers. ``prefix`` is usually empty; for ``tcp://gate:2375/engine/a`` it is ``/engine/a``."""
+    """The URL path prefix and HTTP headers for every request to an engine. ``prefix`` is usually empty; for
+    ``tcp://gate:2375/engine/a`` it is ``/engine/a``.
+    """
 
     prefix: str = ""
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     def request(self, method: str, path: str, headers: Mapping[str, str], body: bytes = b"") -> bytes:
-        """Serializes a complete request, for connections that bypass the SDK."""
+        """Returns a raw HTTP/1.1 request, for connections that bypass the Docker SDK."""
         length = {"Content-Length": str(len(body))} if body else {}
         lines = [f"{name}: {text}" for name, text in {**self.headers, **headers, **length}.items()]
         return "\r\n".join([f"{method} {self.prefix}{path} HTTP/1.1", *lines, "", ""]).encode() + body
@@ -56,7 +58,7 @@ def api_version(body: bytes) -> str:
         original = body[:400].decode(errors="replace")
         raise BadResponse("This is not a Docker engine: it reports no API version.", original=original)
     if _numbers(newest) < _numbers(OLDEST_API):
-        raise Unsupported(f"The engine speaks API {newest} only; at least {OLDEST_API} is needed.")
+        raise Unsupported(f"The engine only supports API {newest}; at least {OLDEST_API} is required.")
     if _numbers(oldest) > _numbers(HIGHEST_API):
         message = f"The engine needs API {oldest} or newer; this dnet-tui supports up to {HIGHEST_API}."
         raise Unsupported(message, hint="Upgrade dnet-tui.")
@@ -64,7 +66,7 @@ def api_version(body: bytes) -> str:
 
 
 def is_too_new(body: bytes) -> bool:
-    """Returns whether the response to ``GET /version`` shows a default version above ``HIGHEST_API``."""
+    """Whether the engine's API version, in a ``GET /version`` response, is newer than this program supports."""
     return _numbers(_version_field(body, "ApiVersion")) > _numbers(HIGHEST_API)
 
 

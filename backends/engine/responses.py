@@ -40,11 +40,11 @@ class EngineResponse(Struct, frozen=True):
 
 
 def parse_head(head: bytes) -> tuple[int, dict[str, str]]:
-    """Returns the status and the headers, with lower-case names. Raises ``ValueError``."""
+    """Parses the head of an HTTP response into (status, headers with lower-case names). Raises ``ValueError``."""
     lines = head.decode("latin-1").split("\r\n")
     version, _, rest = lines[0].partition(" ")
     if not version.startswith("HTTP/1."):
-        raise ValueError("no HTTP answer")
+        raise ValueError("not an HTTP response")
     headers = {}
     for line in lines[1:]:
         name, _, value = line.partition(":")
@@ -53,16 +53,17 @@ def parse_head(head: bytes) -> tuple[int, dict[str, str]]:
 
 
 def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
-    """Returns the error for a request that timed out."""
     return TimedOut(
-        f"The engine did not answer {what} within {limit:.3g} s.",
-        hint="It may be overloaded or hang: see its log.",
+        f"The engine did not respond to {what} within {limit:.3g} s.",
+        hint="It may be overloaded or hung: check its log.",
         original=str(error),
     )
 
 
 def decode_listing(kind: Kind, body: bytes, node_id: str, now: float) -> Sequence[Value]:
-    """Decodes a listing. Raises ``BadAnswer``, and ``Unsupported`` for kinds that engines do not list."""
+    """Decodes the response to a list request, such as ``GET /services``, into model objects. Raises ``BadResponse``,
+    and ``Unsupported`` for kinds that engines do not list.
+    """
     match kind:
         case Kind.NODE:
             return decode.nodes(body)
@@ -82,21 +83,22 @@ def decode_listing(kind: Kind, body: bytes, node_id: str, now: float) -> Sequenc
             return decode.configs(body)
         case Kind.SECRET:
             return decode.secrets(body)
-    raise Unsupported(f"No engine lists objects of the kind {kind.value}.")
+    raise Unsupported(f"The engine cannot list objects of kind {kind.value}.")
 
 
 def plain_json(body: bytes) -> Json:
-    """Decodes any JSON. Raises ``BadAnswer``."""
+    """Decodes any JSON. Raises ``BadResponse``."""
     try:
         return msgspec.json.decode(body)  # type: ignore[no-any-return]
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise BadResponse("The engine's answer is not JSON.", original=str(error)) from error
+        raise BadResponse("The engine's response is not JSON.", original=str(error)) from error
 
 
 def json_or_text(response: EngineResponse) -> Json:
-    """Returns several JSON documents as a list, an empty body as ``None``, and other text unchanged.
+    """Decodes a response body as JSON.
 
-    Raises ``BadResponse``.
+    Returns several JSON documents as a list, an empty body as ``None``, and other text unchanged. Raises
+    ``BadResponse``.
     """
     if not response.body.strip():
         return None
@@ -132,23 +134,23 @@ def status_error(status: int, message: str) -> BackendError:
     text = message.lower()
     if any(phrase in text for phrase in _NO_LEADER):
         return NoQuorum(
-            "The swarm has no leader: too few managers are reachable to agree on anything.",
+            "The swarm has no leader: too few managers are reachable for a quorum.",
             status=status,
-            hint="Bring back managers until more than half answer; running tasks go on meanwhile.",
+            hint="Restore managers until more than half are reachable; running tasks keep running.",
             original=message,
         )
     if status == 503 and (manager := _not_a_manager(text, status, message)) is not None:
         return manager
     if "update out of sequence" in text:
         return Conflict(
-            "It was changed by someone else meanwhile.",
+            "It was changed by someone else in the meantime.",
             status=status,
-            hint="Read it again and repeat the change.",
+            hint="Reload it and repeat the change.",
             original=message,
         )
     if status == 400 and "client version" in text and "api version" in text:
-        return Unsupported("The engine does not speak this API version.", original=message)
-    summary = format_message(message) or f"The engine answered with HTTP status {status}."
+        return Unsupported("The engine does not support this API version.", original=message)
+    summary = format_message(message) or f"The engine responded with HTTP status {status}."
     kind = {404: NotFound, 409: Conflict}.get(status, ApiError)
     return kind(summary, status=status, hint=_hint(text), original=message)
 
@@ -180,7 +182,7 @@ def _not_a_manager(text: str, status: int, message: str) -> NotManager | None:
 
 def _hint(text: str) -> str:
     if "does not support reading" in text:
-        return "Its log driver keeps nothing here: with json-file, local and journald a log can be read."
+        return "Its log driver stores nothing locally: logs can be read with json-file, local and journald."
     if "is not running" in text:
         return "Start the container first."
     if "is paused" in text:
@@ -234,7 +236,7 @@ def clock_offset(engine_time: float | None, date: str, sent: float, received: fl
 
 
 #: Error message for a stream that ``is_compressed``.
-COMPRESSED_STREAM = "A proxy before the engine compresses its streams, which was not asked for."
+COMPRESSED_STREAM = "A proxy in front of the engine compresses its streams, although that was not requested."
 
 
 def is_compressed(headers: Mapping[str, str]) -> bool:

@@ -1,8 +1,8 @@
 """Docker SDK connections over a unix socket; the only module that depends on SDK and urllib3 internals.
 
 Everything here blocks and runs on worker threads. The SDK is imported on first use, which takes about 100 ms. Its
-client class is not used, because it reads docker's configuration differently from the docker CLI and can fail on it.
-Nor is requests, whose cookies, hooks and merged settings double the cost of a request.
+client class is not used, because it parses docker's configuration differently from the docker CLI and can fail on it.
+The ``requests`` library is bypassed too, because its cookies, hooks and merged settings double the cost of a request.
 """
 
 from __future__ import annotations
@@ -42,7 +42,9 @@ _MAX_IDLE_CONNECTIONS = 8
 
 @functools.cache
 def _pool_class() -> Callable[[str, Counter], HTTPConnectionPool]:
-    """Returns a subclass of the SDK's pool whose sockets distinguish a slow link from a dead one."""
+    """Returns a subclass of the Docker SDK's connection pool that uses ``TransferAwareSocket``, so that a slow
+    connection does not time out while data is still arriving.
+    """
     from docker.transport.unixconn import UnixHTTPConnection, UnixHTTPConnectionPool
 
     class CountingConnection(UnixHTTPConnection):
@@ -70,7 +72,7 @@ class HttpSession:
     """HTTP session on one unix socket. Thread-safe."""
 
     def __init__(self, socket_path: str, defaults: RequestDefaults, counter: Counter) -> None:
-        """``counter`` counts all data as it arrives."""
+        """``counter`` is updated as response data arrives."""
         self._deadline = functools.partial(Deadline, excluded_time=lambda: counter.arriving)
         self._http = _pool_class()(socket_path, counter)
         self._prefix = defaults.prefix
@@ -121,7 +123,7 @@ class HttpSession:
         raise status_error(response.status, error_message(content))
 
     def close(self) -> None:
-        """Closes idle connections."""
+        """Closes the idle pooled connections."""
         with contextlib.suppress(Exception):
             self._http.close()
 
@@ -156,9 +158,10 @@ class HttpSession:
 
 
 class TransferAwareSocket(socket.socket):
-    """Unix socket whose read timeout excludes time spent receiving responses, even on other connections.
+    """Unix socket whose read timeout is paused while any connection to the same engine is receiving a response.
 
-    On a slow link, a response queues behind the others.
+    This avoids false timeouts when the socket is tunnelled over a slow link, where one response may be queued behind
+    others.
     """
 
     def __init__(self, counter: Counter) -> None:
@@ -186,16 +189,16 @@ class TransferAwareSocket(socket.socket):
 
 
 def _read_all(response: BaseHTTPResponse, deadline: Deadline, what: str) -> bytes:
-    """Reads the body under a single deadline that excludes transfer time.
+    """Reads a whole response body. Raises ``TimedOut`` at ``deadline``, which excludes time spent receiving data.
 
-    The socket's own timeout restarts with every byte.
+    The socket's own timeout is not enough, because it restarts with every byte.
     """
     parts: list[bytes] = []
     connection, compressed = _socket_of(response), is_compressed(response.headers)
     while True:
         left = deadline.left
         if left <= 0:
-            raise TimedOut(f"The engine's answer to {what} took too long.")
+            raise TimedOut(f"The engine's response to {what} timed out.")
         if connection is not None:
             connection.settimeout(left)
         data = response.read1(_CHUNK, decode_content=compressed)
@@ -223,7 +226,7 @@ class ResponseStream:
         self._buffered = True
         """True while bytes that were read along with the headers may still be buffered."""
         self.chunked: bool = bool(parsed.chunked)
-        """True for a chunked body; any other ends with the connection, or after ``length`` bytes."""
+        """True for a chunked body. Other bodies end when the connection closes or after ``length`` bytes."""
         self.length: int | None = parsed.length
         if self._socket is not None:
             self._socket.settimeout(None)  # an idle stream is not an error
@@ -236,20 +239,19 @@ class ResponseStream:
 
     @property
     def pollable(self) -> bool:
-        """True if ``receive`` can read it without blocking."""
+        """True if the stream supports non-blocking reads with ``receive``."""
         return self._socket is not None and self._reader is not None
 
     def fileno(self) -> int:
         return self._socket.fileno() if self._socket is not None else -1
 
     def unblock(self) -> None:
-        """Switches from ``read`` to ``receive``."""
+        """Puts the socket into non-blocking mode; afterwards, use ``receive`` instead of ``read``."""
         if self._socket is not None:
             self._socket.setblocking(False)
 
     def receive(self) -> bytes | None:
-        """Returns the bytes that have arrived; ``b""`` at the end, ``None`` where there are none yet. Raises
-        ``OSError``."""
+        """Returns the available bytes, ``b""`` at EOF, or ``None`` if there are none yet. Raises ``OSError``."""
         if self._socket is None:
             return b""
         if self._buffered:
@@ -285,7 +287,7 @@ def _translate_errors(what: str, limit: float) -> Iterator[None]:
 
 
 def translate(error: Exception, what: str, limit: float) -> BackendError:
-    """Translates a urllib3 or socket error."""
+    """Converts a urllib3 or socket error to a ``BackendError``."""
     import urllib3
 
     timeouts = (urllib3.exceptions.TimeoutError, TimeoutError)
@@ -294,12 +296,12 @@ def translate(error: Exception, what: str, limit: float) -> BackendError:
         return timeout_error(what, limit, error)
     for link in chain:
         if isinstance(link, FileNotFoundError):
-            return Unreachable("The engine's socket is gone.", original=str(error))
+            return Unreachable("The engine's socket no longer exists.", original=str(error))
         if isinstance(link, PermissionError):
-            return PermissionRefused("The engine's socket may not be used any more.", original=str(error))
+            return PermissionRefused("Permission to use the engine's socket is now denied.", original=str(error))
         if isinstance(link, ConnectionRefusedError):
-            return Unreachable("Nothing listens at the engine's socket any more.", original=str(error))
-    return Disconnected(f"The connection to the engine ended during {what}.", original=str(error))
+            return Unreachable("Nothing is listening on the engine's socket any more.", original=str(error))
+    return Disconnected(f"The connection to the engine closed during {what}.", original=str(error))
 
 
 def _chain(error: BaseException) -> list[BaseException]:

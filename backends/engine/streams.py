@@ -1,4 +1,4 @@
-"""Event, log and stats streams, each read on a thread and consumed by a task.
+"""Event, log and stats streams, each read on a thread and consumed by an asyncio task.
 
 Each open log or stats stream has its own thread. Event streams, which are always open and mostly idle, share one.
 """
@@ -31,7 +31,7 @@ CHANNEL_BYTES = 16 * 1024 * 1024
 
 
 class Overflow(Exception):
-    """The channel is full and must not drop items."""
+    """Raised when a ``Channel`` is full and is not allowed to drop items."""
 
 
 def _log_bytes(items: Iterable[object]) -> int:
@@ -39,10 +39,10 @@ def _log_bytes(items: Iterable[object]) -> int:
 
 
 class Channel(Generic[_T]):
-    """Bounded queue from a thread to the event loop that created it.
+    """Bounded queue from a producer thread to the event loop that created it.
 
-    Above ``capacity`` items, a ``dropping`` channel discards and counts the oldest; otherwise ``put`` raises
-    ``Overflow``. Log lines are also limited to ``CHANNEL_BYTES``.
+    When ``capacity`` is exceeded, a ``dropping`` channel discards the oldest items and counts them; otherwise ``put``
+    raises ``Overflow``. Log lines are also limited to ``CHANNEL_BYTES``.
     """
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
@@ -85,9 +85,9 @@ class Channel(Generic[_T]):
         self._wake()
 
     async def get(self) -> tuple[list[_T], int] | None:
-        """Waits for items; returns up to ``MAX_BATCH_SIZE`` and the number dropped before them, or ``None`` at the end.
+        """Waits for items and returns (up to ``MAX_BATCH_SIZE`` items, number of items dropped before them).
 
-        Raises the error passed to ``end``.
+        Returns ``None`` once the channel has ended, or raises the error passed to ``end``.
         """
         while True:
             with self._lock:
@@ -117,14 +117,18 @@ class Channel(Generic[_T]):
 
 
 class EventParser:
-    """Parses one engine's events. A malformed line becomes a gap marker, since a replay would return the same line."""
+    """Parses an engine's ``/events`` stream.
+
+    A malformed line becomes a ``GAP`` event, which signals that events may have been missed. Raising an error would not
+    help, since reconnecting would replay the same line.
+    """
 
     def __init__(self, node_id: str, clock: Callable[[], float]) -> None:
         self._node_id, self._clock = node_id, clock
         self._lines = LineSplitter()
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Event]:
-        """Returns the events of all complete lines."""
+        """Parses ``data`` and returns one event for each complete line."""
         whole = self._lines.feed(data)
         if not whole:
             return []
@@ -148,20 +152,20 @@ class EventParser:
                     time_nano=int(now * 1e9),
                     source=EventSource.GAP,
                     node_id=self._node_id,
-                    text="the engine sent an event that cannot be read",
+                    text="the engine sent an unreadable event",
                     severity="warn",
                 )
             ]
 
 
 class SampleParser:
-    """Parses stats samples and pull progress as plain JSON."""
+    """Parses a stream of JSON lines, such as container stats or the progress of an image pull."""
 
     def __init__(self) -> None:
         self._lines = LineSplitter()
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> list[Json]:
-        """Returns the samples of all complete lines. Raises ``BadResponse``."""
+        """Parses ``data`` and returns one sample for each complete line. Raises ``BadResponse``."""
         whole = self._lines.feed(data)
         try:
             return [msgspec.json.decode(line) for line in whole.split(b"\n") if line.strip()]
@@ -204,7 +208,7 @@ class ReadThrottle:
 
     def __init__(self) -> None:
         self.until = 0.0
-        """Time before which the stream is not read again."""
+        """Earliest time of the next read."""
         self._next_read, self._size = 0.0, 0
 
     def record_read(self, size: int, now: float) -> None:
@@ -220,10 +224,12 @@ class ReadThrottle:
 
 
 class Parser(Protocol[_P]):
-    """Parses the bytes of a body into items."""
+    """Incrementally parses a response body into items."""
 
     def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
-        """Returns the complete items. ``ends`` are the offsets in ``data`` at which HTTP chunks end."""
+        """Adds received bytes and returns the items that are now complete. ``ends`` are the offsets in ``data`` at
+        which HTTP chunks end.
+        """
 
     def finish(self) -> Sequence[_P]:
         """Returns the remaining items after the body has ended cleanly."""
@@ -236,9 +242,8 @@ class StreamOpener(Protocol):
 
 
 class Reader(Generic[_T]):
-    """Reads one stream on a thread and feeds its channel.
-
-    With ``endless``, even a clean end counts as a lost connection.
+    """Reads a streaming API response on a thread and puts the parsed items into a ``Channel``. With ``endless``, even a
+    clean EOF counts as a lost connection.
     """
 
     def __init__(
@@ -277,7 +282,7 @@ class Reader(Generic[_T]):
         await self._opened
 
     def stop(self, error: BackendError | None = None) -> None:
-        """Ends the thread; consumers of the channel see a normal end, or ``error``."""
+        """Stops the thread. Consumers of the channel get ``error`` if given, or else a normal end of stream."""
         with self._lock:
             self._stopping = True
             response = self._response
@@ -316,7 +321,7 @@ class Reader(Generic[_T]):
         self._close(self._catch_error(lambda: self._read(response)))
 
     def fileno(self) -> int:
-        """Implements ``PolledStream``."""
+        """Returns the socket's file descriptor, or -1 once the stream is closed."""
         response = self._response
         return response.fileno() if response is not None else -1
 
@@ -348,11 +353,11 @@ class Reader(Generic[_T]):
         self._close(self._error)
 
     def _catch_error(self, work: Callable[[], object]) -> BaseException | None:
-        """Runs ``work`` and returns its exception as a ``BackendError``, or ``None``."""
+        """Runs ``work`` and returns any exception it raises, converted to a ``BackendError``; ``None`` on success."""
         try:
             work()
         except Overflow:
-            return Disconnected(f"The {self._what} came faster than they could be taken in.")
+            return Disconnected(f"The {self._what} arrived faster than they could be processed.")
         except BackendError as known:
             return known
         except Exception as unknown:
@@ -420,9 +425,10 @@ class Reader(Generic[_T]):
 
 
 class Batches(Generic[_T, _B]):
-    """Async iterator over a channel; ``shape`` builds a batch from the items and the number dropped.
+    """Async iterator that yields a channel's items in batches.
 
-    The first item is delivered immediately, and those within the next ``BATCH_INTERVAL`` seconds as one batch.
+    ``shape`` builds a batch from the items and the number of dropped items. The first item is delivered immediately;
+    items that arrive within the next ``BATCH_INTERVAL`` seconds are delivered together.
     """
 
     def __init__(self, channel: Channel[_T], shape: Callable[[list[_T], int], _B]) -> None:

@@ -1,7 +1,7 @@
 """Daemon threads shared by all engines: a pool for blocking calls, and one thread that reads all event streams.
 
-With a few idle threads each, 300 engines would need a thousand. ``concurrent.futures`` is not used because it joins its
-threads at interpreter exit, so one hung engine would block the exit.
+Without sharing, 300 engines would need about a thousand mostly idle threads. ``concurrent.futures`` is not used because
+it joins its threads at interpreter exit, so one hung engine would block the exit.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ THREAD_POOL = ThreadPool()
 
 
 class PolledStream(Protocol):
-    """Stream on a non-blocking socket."""
+    """Interface of a stream that ``StreamPoller`` reads through a non-blocking socket."""
 
     def fileno(self) -> int: ...
 

@@ -1,7 +1,7 @@
-"""Simulated Docker Engine behind a real HTTP server on a unix socket: serves the demo and the tests.
+"""Simulated Docker Engine for the demo and the tests, served by a real HTTP server on a unix socket.
 
-``FakeServer`` runs in the caller's loop, ``ThreadedFakeServer`` in a thread of its own, and ``python -m backends.fake``
-as a process.
+``FakeServer`` runs in the caller's event loop, ``ThreadedFakeServer`` in a thread of its own, and ``python -m
+backends.fake`` as a process.
 """
 
 from __future__ import annotations

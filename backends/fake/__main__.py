@@ -1,4 +1,4 @@
-"""``python -m backends.fake --socket PATH --scenario NAME``: a simulated engine as a process."""
+"""Runs a simulated engine as a process: ``python -m backends.fake --socket PATH --scenario NAME``."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ async def _main(options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    """Serves until it is interrupted; prints the socket's path once it listens."""
+    """Serves until interrupted. Prints the socket path once the server is listening."""
     text = "\n".join(f"  {name:10} {what}" for name, what in SCENARIOS.items())
     parser = argparse.ArgumentParser(
         prog="python -m backends.fake",
@@ -39,11 +39,11 @@ def main() -> None:
     )
     parser.add_argument("--socket", default="", help="path of the socket; a temporary one by default")
     parser.add_argument("--scenario", default="demo", choices=list(SCENARIOS))
-    parser.add_argument("--node", default="", help="host name of the engine to be")
+    parser.add_argument("--node", default="", help="host name of the node to simulate")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--api", default="", help="highest API version, e.g. 1.41")
-    parser.add_argument("-n", "--count", type=int, default=100, help="containers of the synthetic scenario")
-    parser.add_argument("--rate", type=float, default=0.0, help="events a second of the synthetic scenario")
+    parser.add_argument("-n", "--count", type=int, default=100, help="number of containers in the synthetic scenario")
+    parser.add_argument("--rate", type=float, default=0.0, help="events per second in the synthetic scenario")
     asyncio.run(_main(parser.parse_args()))
 
 

@@ -1,4 +1,4 @@
-"""Requests to one engine of the simulated world, and their handlers."""
+"""Request routing and handler context for one simulated engine."""
 
 from __future__ import annotations
 
@@ -16,16 +16,19 @@ from backends.fake.world import FakeHost, World
 
 @dataclass(eq=False)
 class Flood:
-    """Rate of followed logs in lines per second; 0 is their normal rate."""
+    """Settings for flooding log streams with lines, to simulate very busy containers.
+
+    ``rate`` is the lines per second sent to each client that follows a log; 0 turns the flood off.
+    """
 
     rate: float = 0.0
     sent: int = 0
-    """Total number of lines sent above the normal rate."""
+    """Total number of log lines sent to clients while ``rate`` was non-zero."""
 
 
 @dataclass(eq=False)
 class RequestCounters:
-    """Request counts and response bytes by path, with names replaced by ``{id}``."""
+    """Request counts and response bytes by path template, such as ``/containers/{id}/json``."""
 
     requests: dict[str, int] = field(default_factory=dict)
     bytes: dict[str, int] = field(default_factory=dict)
@@ -35,7 +38,7 @@ class RequestCounters:
         return sum(self.requests.values())
 
     def record(self, path: str, size: int = 0, *, request: bool = False) -> None:
-        """Counts a request, or ``size`` more bytes of its response."""
+        """Adds ``size`` response bytes to the total for ``path``. If ``request`` is set, also counts one request."""
         if request:
             self.requests[path] = self.requests.get(path, 0) + 1
         self.bytes[path] = self.bytes.get(path, 0) + size
@@ -47,7 +50,7 @@ class RequestCounters:
 
 @dataclass(eq=False)
 class Api:
-    """Context passed to every handler."""
+    """State of one simulated engine, passed to every HTTP request handler."""
 
     world: World
     host: FakeHost
@@ -76,9 +79,10 @@ _ROUTES: list[tuple[str, re.Pattern[str], str, Handler, bool]] = []
 
 
 def route(method: str, path: str, *, manager: bool = False) -> Callable[[Handler], Handler]:
-    """Registers a handler for ``path``, where ``{name}`` matches a name or ID (images may contain ``/``).
+    """Returns a decorator that registers an HTTP request handler for ``method`` and ``path``.
 
-    With ``manager``, requests are rejected unless the engine is a manager with quorum.
+    A placeholder such as ``{id}`` matches one path segment; ``{image}`` may also contain ``/``. With ``manager``,
+    requests are rejected unless the engine is a manager with quorum.
     """
     pattern = re.compile("^" + re.sub(r"\{image\}", "(.+)", re.sub(r"\{(?!image)\w+\}", "([^/]+)", path)) + "$")
 
@@ -103,7 +107,7 @@ def _bound(
 
 
 def resolve(request: HttpRequest) -> tuple[str, Callable[[Api], Awaitable[Reply]]]:
-    """Returns the path by which a request is counted, and its handler; raises ``HttpError`` 404 or 405."""
+    """Returns the request's path template, used for counting, and its handler. Raises ``HttpError`` 404 or 405."""
     path_exists = False
     for method, pattern, path, handler, manager in _ROUTES:
         match = pattern.match(request.path)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-#: Possible contents of a name, a label or an error. Tests look for the bell, title and clipboard sequences.
+#: Used as names, labels and error messages. Tests check that the bell, title and clipboard sequences never reach the
+#: terminal.
 ATTACKS = (
     "[bold red]brackets[/]",
     "[@click=app.quit]click me[/]",

@@ -1,4 +1,4 @@
-"""Events of one engine: a replay buffer like the real engine's, and the current subscribers."""
+"""Event stream of a simulated engine, with subscriptions and a replay buffer like the real engine's."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ REPLAY = 256
 
 
 class Subscription:
-    """Queue of events for one listener, from the start of its request."""
+    """Queue of the events published since one client subscribed."""
 
     def __init__(self) -> None:
         self._queue: list[Obj] = []
@@ -25,7 +25,7 @@ class Subscription:
             self._waiting.set_result(None)
 
     async def take(self) -> list[Obj]:
-        """Waits for events, and returns all since the last call."""
+        """Waits for events and returns all that were queued since the last call."""
         while not self._queue:
             self._waiting = asyncio.get_running_loop().create_future()
             await self._waiting
@@ -34,16 +34,15 @@ class Subscription:
 
 
 class Bus:
-    """Event stream of one engine."""
+    """Delivers one simulated engine's Docker events to subscribers, and buffers the latest for ``since`` queries."""
 
     def __init__(self) -> None:
         self.buffer: deque[Obj] = deque(maxlen=REPLAY)
         self._listeners: list[Subscription] = []
         self.taps: list[Callable[[Obj], None]] = []
-        """Called with every event at once; for tests and scripts."""
+        """Callbacks invoked synchronously with every event; for tests and scripts."""
 
     def publish(self, event: Obj) -> None:
-        """Sends an event to all listeners, and remembers it for replay."""
         self.buffer.append(event)
         for listener in self._listeners:
             listener.push(event)

@@ -1,4 +1,4 @@
-"""Time in the simulated world: its clock, and its schedule of future changes."""
+"""The simulation's clock and its scheduler of delayed callbacks."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ class FixedClock:
 
 
 class Schedule:
-    """Schedule of steps, in seconds since the start.
+    """Schedule of callbacks, timed in seconds since the start.
 
-    A server runs it in real time; a test uses ``advance``, without waiting.
+    A server runs the schedule in real time; tests call ``advance`` instead of waiting.
     """
 
     def __init__(self) -> None:
@@ -41,13 +41,12 @@ class Schedule:
         self._changed: asyncio.Event | None = None
 
     def after(self, delay: float, step: Callable[[], None]) -> None:
-        """Schedules ``step`` in ``delay`` seconds."""
         heapq.heappush(self._heap, (self.now + max(0.0, delay), next(self._order), step))
         if self._changed is not None:
             self._changed.set()
 
     def advance(self, seconds: float) -> None:
-        """Advances the time, and runs the steps that become due, in order."""
+        """Moves the simulated time forward and runs the callbacks that become due, in order."""
         self._run_until(self.now + seconds)
 
     def _run_until(self, until: float) -> None:
@@ -58,7 +57,7 @@ class Schedule:
         self.now = max(self.now, until)
 
     async def run(self) -> None:
-        """Runs in real time until it is cancelled."""
+        """Runs the scheduled callbacks in real time until cancelled."""
         loop = asyncio.get_running_loop()
         offset = loop.time() - self.now
         self._changed = asyncio.Event()
@@ -68,7 +67,7 @@ class Schedule:
                     self._run_until(loop.time() - offset)
                 except Exception:
                     # A failing step must not stop the simulation. Tests use ``advance``, which lets it propagate.
-                    _LOG.exception("a step of the simulation failed")
+                    _LOG.exception("a simulation step failed")
                     continue
                 self._changed.clear()
                 wait = self._heap[0][0] - (loop.time() - offset) if self._heap else None

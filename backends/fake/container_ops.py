@@ -10,7 +10,7 @@ from backends.fake.world import FakeHost, World
 
 
 def start(world: World, host: FakeHost, container: Obj) -> None:
-    """Runs a container; joins its networks first, as the engine does."""
+    """Starts a container, connecting it to its networks first as the engine does."""
     state = container["State"]
     if state["Running"]:
         return
@@ -63,7 +63,7 @@ def kill(world: World, host: FakeHost, container: Obj, signal: str = "SIGKILL") 
 
 
 def stop(world: World, host: FakeHost, container: Obj) -> None:
-    """Stops a container at once."""
+    """Stops a container immediately, emitting the same events as ``docker stop``."""
     if container["State"]["Running"]:
         world.emit_container(host, container, "kill", signal="15")
         die(world, host, container, 0)
@@ -103,7 +103,7 @@ def pause(world: World, host: FakeHost, container: Obj, *, on: bool) -> None:
 
 
 def set_health(world: World, host: FakeHost, container: Obj, health: str, output: str = "") -> None:
-    """Changes the result of a health check."""
+    """Sets a container's health status, appends ``output`` to its health log and emits ``health_status``."""
     before = container["State"].get("Health") or {"FailingStreak": 0, "Log": []}
     bad = health == "unhealthy"
     probe = {"Start": world.stamp(0.2), "End": world.stamp(), "ExitCode": int(bad), "Output": output}
@@ -116,7 +116,7 @@ def set_health(world: World, host: FakeHost, container: Obj, health: str, output
 
 
 def probe(world: World, host: FakeHost, container: Obj) -> None:
-    """Emits the exec events of a health check whose result is unchanged, as the engine does."""
+    """Emits the exec events of one health check run, without changing the container's health status."""
     command = " ".join((container["Config"].get("Healthcheck") or {}).get("Test", ["CMD", "true"])[1:])
     key = hex_id(f"exec/{container['Id']}/{world.index}/{world.random.random()}")
     world.emit_container(host, container, f"exec_create: {command}", execID=key)
@@ -164,9 +164,9 @@ def disconnect(world: World, host: FakeHost, network: Obj, container: Obj) -> No
 
 
 def address_on(world: World, host: FakeHost, network: Obj, requested: str = "") -> str:
-    """Returns an address for a container in CIDR form; empty if the network has no subnet.
+    """Returns a free IP address on ``network`` (``requested``, if given) in CIDR notation.
 
-    Raises ``HttpError`` for an address in use.
+    The result is empty if the network has no subnet or is full. Raises ``HttpError`` if ``requested`` is in use.
     """
     if network["Id"] in world.networks:
         used = world.taken(network["Id"])

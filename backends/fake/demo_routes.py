@@ -1,4 +1,4 @@
-"""Routes of the demo hosts, derived from the node addresses."""
+"""Simulated IP routing tables for the demo's hosts, derived from the node addresses."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _PREFIX_LENGTH = 16
 
 
 class DemoRoutes:
-    """Implements ``backends.routes.RouteSource``."""
+    """``backends.routes.RouteSource`` for the demo, which makes up an IP routing table for each node."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -26,7 +26,7 @@ class DemoRoutes:
         snapshot = self._cluster.snapshot
         nodes = sorted(snapshot.nodes.values(), key=lambda node: (node.id != snapshot.node_id, node.name))
         machines = tuple(_machine(n.id, n.name, n.address) for n in nodes if n.state != "down")
-        missing = tuple((n.name, "down, not asked") for n in nodes if n.state == "down")
+        missing = tuple((n.name, "down, skipped") for n in nodes if n.state == "down")
         if not nodes and snapshot.engine is not None:
             machines = (_machine("", snapshot.engine.name, "10.20.0.11"),)
         return KnownRoutes(machines, missing, time.time())

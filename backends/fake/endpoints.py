@@ -21,16 +21,19 @@ class FakeEndpoint(NamedTuple):
 
 
 class EndpointIndex:
-    """All endpoints on the nodes that are up, as their kernels see them."""
+    """Looks up containers, load balancers and services by network and IP address or name.
+
+    Endpoints on nodes that are down are omitted.
+    """
 
     def __init__(self, world: World) -> None:
         self._world = world
         self.by_network: dict[str, dict[str, FakeEndpoint]] = defaultdict(dict)
-        """By network and address."""
+        """Endpoints by network ID, then by IP address."""
         self.virtual: dict[tuple[str, str], Obj] = {}
-        """Service by network and virtual IP."""
+        """Services by (network ID, virtual IP)."""
         self._by_name: dict[tuple[str, str], Obj] = {}
-        """Service by network and name or alias."""
+        """Services by (network ID, service name or alias)."""
         up = [host for host in world.hosts.values() if is_up(world, host)]
         for (network, name), address in world.balancers.items():
             if world.hosts.get(name) in up:
@@ -85,12 +88,12 @@ def _names(container: Obj, network: str) -> Iterator[str]:
 
 
 def is_up(world: World, host: FakeHost) -> bool:
-    """Returns whether a host is running."""
+    """Returns false if the host is a swarm node whose state is ``down``, and true otherwise."""
     return host.node_id not in world.nodes or world.nodes[host.node_id]["Status"]["State"] != "down"
 
 
 def endpoint_index(world: World) -> EndpointIndex:
-    """Returns the current endpoints of a world; cached until it changes."""
+    """Returns the ``EndpointIndex`` of the simulated swarm, cached until the swarm changes."""
     return _cached_index(world, world.changes)
 
 

@@ -1,4 +1,4 @@
-"""Engine JSON: IDs, times and comparison as in the real engine."""
+"""Helpers that generate IDs, parse times and compare JSON like the real engine."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 
 
 def swarm_id(seed: str, head: str = "") -> str:
-    """Returns a swarmkit-style ID: 25 base-36 digits, starting with ``head``."""
+    """Returns a swarmkit-style ID derived from ``seed``: 25 base-36 digits, starting with ``head``."""
     number = int.from_bytes(hashlib.sha256(seed.encode()).digest(), "big")
     digits = ""
     while len(digits) < 25:
@@ -47,7 +47,7 @@ def parse_time(text: str, now: float) -> float | None:
 
 
 def parse_time_ns(text: str, now: float) -> int | None:
-    """Like ``parse_time``, but returns nanoseconds with all nine digits."""
+    """Like ``parse_time``, but returns integer nanoseconds, so that a Unix timestamp loses no precision."""
     whole, _, fraction = text.partition(".")
     if whole.isdigit() and (fraction.isdigit() or not fraction):
         return int(whole) * 1_000_000_000 + int((fraction + "000000000")[:9]) or None
@@ -56,7 +56,7 @@ def parse_time_ns(text: str, now: float) -> int | None:
 
 
 def strip_empty(value: object) -> object:
-    """Returns ``value`` without empty, zero or false parts, at any depth."""
+    """Returns a copy of a JSON value without the dict entries that are empty, zero or false, at any depth."""
     if isinstance(value, dict):
         pairs = ((key, strip_empty(part)) for key, part in value.items())
         return {key: part for key, part in pairs if part}
@@ -66,10 +66,10 @@ def strip_empty(value: object) -> object:
 
 
 def equivalent(first: object, second: object) -> bool:
-    """Returns whether two task templates are equivalent, so that a task need not be replaced."""
+    """Returns whether two JSON values are equal, ignoring empty fields. Used to compare task templates."""
     return first == second or strip_empty(first) == strip_empty(second)
 
 
 def encode(value: object) -> bytes:
-    """Writes JSON as Go does: no spaces, text unescaped."""
+    """Encodes JSON as Go does: without whitespace, and without escaping non-ASCII characters."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()

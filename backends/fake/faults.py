@@ -11,11 +11,13 @@ FaultKind = Literal["hang", "error", "malformed", "cut", "refuse", "undecided"]
 
 @dataclass(slots=True)
 class InjectedFault:
-    """A fault injected into requests.
+    """A fault injected into the simulated engine's handling of requests.
 
-    ``hang`` never responds, ``error`` returns 500, ``malformed`` returns invalid JSON, ``cut`` closes mid-response and
-    ``refuse`` closes without responding. With ``undecided`` the managers lose quorum during the change: it is rejected,
-    then applied when quorum returns. ``times`` counts down; ``None`` is unlimited.
+    ``kind`` selects the behavior: ``hang`` never responds, ``error`` returns 500, ``malformed`` returns invalid JSON,
+    ``cut`` closes mid-response and ``refuse`` closes without responding. ``undecided`` simulates a quorum loss during a
+    change: the request fails, but the change is applied when quorum returns.
+
+    ``times`` is the number of requests left to affect; ``None`` is unlimited.
     """
 
     kind: FaultKind
@@ -24,14 +26,14 @@ class InjectedFault:
 
 
 class Faults:
-    """Faults by path prefix, e.g. ``/containers/json``; ``/`` applies to all."""
+    """Faults to inject into API requests, keyed by path prefix such as ``/containers/json``; ``/`` matches all."""
 
     def __init__(self) -> None:
         self._by_path: dict[str, InjectedFault] = {}
         self._released = asyncio.Event()
 
     def set(self, path: str, kind: FaultKind, times: int | None = None, message: str = "simulated failure") -> None:
-        """Adds a fault to requests below ``path``, ``times`` times or until ``clear``."""
+        """Injects a fault into requests whose path starts with ``path``, for ``times`` requests or until ``clear``."""
         self._by_path[path] = InjectedFault(kind, times, message)
 
     def clear(self) -> None:
@@ -41,7 +43,7 @@ class Faults:
         self._released = asyncio.Event()
 
     def take(self, path: str) -> InjectedFault | None:
-        """Returns the fault for a request path and decrements its count."""
+        """Returns the fault to inject into a request for ``path``, if any, and decrements its ``times``."""
         prefix = max((p for p in self._by_path if path.startswith(p)), key=len, default=None)
         if prefix is None:
             return None

@@ -1,4 +1,4 @@
-"""List filters: values of one key are alternatives, and all keys must match."""
+"""The Engine API's ``filters`` query parameter. Values of one key are ORed, and different keys are ANDed."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def matcher(filters: Filters, tests: Mapping[str, Test]) -> Callable[[Obj], bool
 
 
 def service_tests(world: World) -> dict[str, Test]:
-    """Returns the tests of ``GET /services``."""
+    """Returns the filter predicates of ``GET /services``."""
     modes = {
         "replicated": "Replicated",
         "global": "Global",
@@ -58,7 +58,7 @@ def service_tests(world: World) -> dict[str, Test]:
 
 
 def task_tests(world: World) -> dict[str, Test]:
-    """Returns the tests of ``GET /tasks``; services and nodes by ID."""
+    """Returns the filter predicates of ``GET /tasks``. Services and nodes are matched by ID."""
     return {
         "id": lambda t, v: _has_prefix(t["ID"], v),
         "name": lambda t, v: _has_prefix(_task_label(world, t), v),
@@ -83,7 +83,7 @@ def _task_label(world: World, task: Obj) -> str:
 
 
 def container_tests(world: World, host: FakeHost) -> dict[str, Test]:
-    """Returns the tests of ``GET /containers/json``."""
+    """Returns the filter predicates of ``GET /containers/json``."""
 
     def on_network(container: Obj, ref: str) -> bool:
         return any(
@@ -104,7 +104,7 @@ def container_tests(world: World, host: FakeHost) -> dict[str, Test]:
 
 
 def network_tests() -> dict[str, Test]:
-    """Returns the tests of ``GET /networks``."""
+    """Returns the filter predicates of ``GET /networks``."""
     builtin = ("bridge", "host", "none", "ingress", "docker_gwbridge")
     return {
         "id": lambda n, v: _has_prefix(n["Id"], v),
@@ -117,7 +117,7 @@ def network_tests() -> dict[str, Test]:
 
 
 def stored_tests(kind: str) -> dict[str, Test]:
-    """Returns the tests of ``GET /nodes``, ``/configs`` and ``/secrets``."""
+    """Returns the filter predicates of ``GET /nodes``, ``/configs`` and ``/secrets``."""
     tests: dict[str, Test] = {
         "id": lambda o, v: _has_prefix(o["ID"], v),
         "name": lambda o, v: _has_prefix(swarm_name(kind, o), v),

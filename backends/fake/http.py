@@ -1,4 +1,4 @@
-"""Subset of HTTP/1.1 that an engine speaks: keep-alive, chunked bodies, streams and hijacked connections."""
+"""The subset of HTTP/1.1 that an engine uses: keep-alive, chunked bodies, streams and hijacked connections."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 @dataclass(slots=True)
 class HttpRequest:
-    """Request. ``path`` excludes the version prefix; ``gone`` is set when the client disconnects."""
+    """An HTTP request. ``path`` excludes the version prefix; ``gone`` is set when the client disconnects."""
 
     method: str
     path: str
@@ -24,7 +24,7 @@ class HttpRequest:
     version: str = ""
 
     def json(self) -> Any:
-        """Returns the decoded body; an empty one is an empty object. Raises ``HttpError``."""
+        """Returns the decoded JSON body, or ``{}`` if it is empty. Raises ``HttpError`` 400 for invalid JSON."""
         if not self.body.strip():
             return {}
         try:
@@ -33,14 +33,14 @@ class HttpRequest:
             raise HttpError(400, f"invalid JSON: {error}") from error
 
     def flag(self, name: str, default: bool = False) -> bool:
-        """Reads a boolean query value as Go's ``httputils.BoolValue`` does."""
+        """Parses a boolean query value like Go's ``httputils.BoolValue``."""
         value = self.query.get(name)
         if value is None:
             return default
         return value.strip().lower() not in ("", "0", "no", "false", "none")
 
     def filters(self) -> dict[str, list[str]]:
-        """Reads ``filters=`` in both of its forms: lists, and maps of true. Raises ``HttpError``."""
+        """Parses ``filters=``, whose values may be lists or ``{value: true}`` maps. Raises ``HttpError``."""
         text = self.query.get("filters", "")
         if not text:
             return {}
@@ -61,7 +61,7 @@ class HttpError(Exception):
 
 @dataclass(slots=True)
 class HttpResponse:
-    """Complete response."""
+    """HTTP response whose body is sent in one piece, unlike a ``Stream``."""
 
     status: int = 200
     body: bytes = b""
@@ -79,7 +79,10 @@ class Stream:
 
 @dataclass(slots=True)
 class Hijack:
-    """Hijacked connection; ``run`` writes everything, including the status line."""
+    """Response that takes over the raw connection, as for ``docker exec``.
+
+    ``run`` writes everything, including the HTTP status line.
+    """
 
     run: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
@@ -93,7 +96,7 @@ def json_response(value: object, status: int = 200) -> HttpResponse:
 
 
 async def read_request(reader: asyncio.StreamReader) -> HttpRequest | None:
-    """Reads the next request of a connection; returns ``None`` at its end or for a malformed one."""
+    """Reads the next request from a connection. Returns ``None`` at EOF or if the request is malformed."""
     try:
         head = await reader.readuntil(b"\r\n\r\n")
     except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, ConnectionError):
@@ -125,7 +128,7 @@ async def _chunks(reader: asyncio.StreamReader) -> bytes:
 
 
 def head(status: int, headers: dict[str, str]) -> bytes:
-    """Returns status line and headers."""
+    """Encodes an HTTP status line and headers."""
     try:
         phrase = HTTPStatus(status).phrase
     except ValueError:
@@ -135,5 +138,5 @@ def head(status: int, headers: dict[str, str]) -> bytes:
 
 
 def chunk(data: bytes) -> bytes:
-    """Returns one chunk; empty data is the last one."""
+    """Encodes one HTTP chunk; empty ``data`` produces the terminating chunk."""
     return b"%x\r\n%s\r\n" % (len(data), data)

@@ -1,4 +1,4 @@
-"""Simulated network probe, which responds with data from the simulated swarm."""
+"""Simulation of the network probe, the diagnostic script that dnet-tui runs on a node (see ``backends.inside``)."""
 
 from __future__ import annotations
 
@@ -48,7 +48,11 @@ _STATES = {1: "open", _CONNECTING: "connecting", _CLOSED: "closed"}
 
 @dataclass(eq=False)
 class Sniffer:
-    """Sniffs overlay packets on a node or, if ``marks`` is set, waits for that many marked packets."""
+    """State of a packet count on a simulated node.
+
+    ``marks`` is the number of dnet-tui's own test packets to expect. If it is 0, all overlay packets are counted
+    instead.
+    """
 
     marks: int = 0
     captured: Counter[tuple[str, str, str, str]] = field(default_factory=Counter)
@@ -57,7 +61,10 @@ class Sniffer:
 
 
 class FakeInside:
-    """Implements ``backends.api.ExecSession``."""
+    """Simulates the helper program that dnet-tui runs on a node to inspect and test its networking.
+
+    Like the real program, it exchanges JSON lines through the ``backends.api.ExecSession`` interface.
+    """
 
     command = ("simulated",)
 
@@ -72,7 +79,7 @@ class FakeInside:
         return await self._responses.get()
 
     async def write(self, data: bytes) -> None:
-        """Accepts requests. The probe's source code, which is sent first, is ignored."""
+        """Starts handling each JSON request line in ``data``. Ignores other lines, such as the probe's source code."""
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
                 task = asyncio.create_task(self._respond(json.loads(line)))
@@ -88,7 +95,7 @@ class FakeInside:
             self._responses.put_nowait(encode({**response, "id": request["id"]}) + b"\n")
 
     async def _dispatch(self, request: Obj) -> Obj:
-        if request["do"] == "hear":
+        if request["do"] == "sniff":
             return await self._sniff(request)
         if request["do"] == "capture":
             return await self._capture(request)
@@ -100,7 +107,7 @@ class FakeInside:
         return response
 
     async def _sniff(self, request: Obj) -> Obj:
-        """Sniffs until the traffic stops or the requested time is up."""
+        """Counts the simulated node's overlay packets until the traffic stops or the requested time is up."""
 
         def sniffers(server: FakeServer) -> list[Sniffer]:
             return server.world.sniffers[_host(server.world, self._node_id).name]
@@ -116,10 +123,10 @@ class FakeInside:
             if quiet or (sniffer.marks and sum(stage == "passed" for stage, *_ in sniffer.captured) >= sniffer.marks):
                 break
         await self._call_server(lambda server: sniffers(server).remove(sniffer))
-        return {"heard": [[*key, count] for key, count in sniffer.captured.items()]}
+        return {"packets": [[*key, count] for key, count in sniffer.captured.items()]}
 
     async def _capture(self, request: Obj) -> Obj:
-        """Streams packets until the capture's hold expires."""
+        """Streams captured packets until the client stops renewing the capture with ``hold`` requests."""
         last = time.time()
         while time.monotonic() < self._held[request["name"]]:
             last = await self._send_packets(request, last)
@@ -136,10 +143,10 @@ class FakeInside:
         return await asyncio.to_thread(self._server.call, function)
 
     async def write_eof(self) -> None:
-        """Ignored: ``close`` ends it."""
+        """Does nothing; only ``close`` ends the session."""
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Ignored: it has no window."""
+        """Does nothing; the session has no terminal."""
 
     async def wait(self) -> int:
         return 0
@@ -151,7 +158,10 @@ class FakeInside:
 
 
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
-    """Handles a request like ``backends/inside/on_node/main.py``. ``takes`` is its duration in seconds."""
+    """Simulates the probe's response to a request (see ``backends/inside/on_node/main.py``).
+
+    The response's ``takes`` field is the simulated duration in seconds.
+    """
     host = _host(world, node_id)
     try:
         response = _HANDLERS[request["do"]](_Namespace.find(world, host, request.get("at", "")), request)
@@ -170,7 +180,7 @@ def _host(world: World, node_id: str) -> FakeHost:
 
 @dataclass(frozen=True)
 class _Namespace:
-    """Network namespace of a request: the node's, a container's, or one that Docker manages."""
+    """The network namespace in which a request runs: a node's, a container's, or one that Docker manages."""
 
     world: World
     host: FakeHost
@@ -181,7 +191,10 @@ class _Namespace:
 
     @classmethod
     def find(cls, world: World, host: FakeHost, at: str) -> _Namespace:
-        """Raises ``OSError`` with the real probe's messages."""
+        """Returns the namespace named by ``at``: a container ID, a Docker namespace name, or empty for the node.
+
+        Raises ``OSError`` with the real probe's message if the namespace does not exist.
+        """
         if not at:
             return cls(world, host, None, None, interfaces_of(world, host, None))
         if len(at) == 64:
@@ -210,7 +223,7 @@ class _Namespace:
         return nic, endpoint_at(self.world, self.host, self.container, nic, address)
 
     def round_trip(self, nic: Nic, endpoint: FakeEndpoint, kind: str, port: str, size: int = 84) -> bool:
-        """Sends a packet and its reply, both visible to sniffers. Returns whether both arrive."""
+        """Simulates a packet to ``endpoint`` and its reply. Returns whether both arrive."""
         network = self.world.networks.get(nic.network)
         if network is None:
             host_pairs = (self.host, endpoint.host), (endpoint.host, self.host)
@@ -227,7 +240,7 @@ def _ip_of(nic: Nic) -> str:
 
 
 def _send(world: World, source: FakeHost, target: FakeHost, network: Obj, inner: str, size: int) -> bool:
-    """Sends an overlay packet, visible to sniffers. Returns whether it arrives."""
+    """Simulates sending an overlay packet and records it in the nodes' sniffers. Returns whether it arrives."""
     stages = overlay_stages(world, source, target, network, size)
     if source is not target and network["Driver"] == "overlay":
         _notify_sniffers(world, source, target, "encrypted" if "encrypted" in network["Options"] else inner, stages)
@@ -246,7 +259,7 @@ def _notify_sniffers(
 
 
 def _mark(namespace: _Namespace, request: Obj) -> Obj:
-    """Sends marked packets to other nodes, whose sniffers see the text unchanged."""
+    """Handles a ``mark`` request: sends test packets to other nodes, whose sniffers record each packet's text."""
     for address, port, text in request["to"]:
         target = next((one for one in namespace.world.hosts.values() if one.address == address), namespace.host)
         stages = delivery_stages(namespace.world, namespace.host, target, f"{port} udp" if port else "ESP")
@@ -258,14 +271,14 @@ def _container(namespace: _Namespace, request: Obj) -> Obj:
     container = namespace.container
     if container is None:
         raise OSError("the container does not run here")
-    pairs = [one.partition("=") for one in container["Config"]["Env"]]
+    pairs = [item.partition("=") for item in container["Config"]["Env"]]
     search_terms = request.get("words") or ()
     shown = {
         name: value
         for name, _, value in pairs
         if name.lower().endswith("_proxy") or any(w in value for w in search_terms)
     }
-    overlay = any(one.network in namespace.world.networks for one in namespace.interfaces)
+    overlay = any(item.network in namespace.world.networks for item in namespace.interfaces)
     rows = connections(namespace.world, namespace.world.now()).get(container["Id"], ())
     near = {
         conn.remote: nic.network
@@ -273,18 +286,18 @@ def _container(namespace: _Namespace, request: Obj) -> Obj:
         for nic in [route_to(namespace.interfaces, conn.remote)[0]]
         if nic and nic.network
     }
-    index, connecting = endpoint_index(namespace.world), sum(one.state == _CONNECTING for one in rows)
+    index, connecting = endpoint_index(namespace.world), sum(item.state == _CONNECTING for item in rows)
     return {
-        "interfaces": [one.to_json() for one in namespace.interfaces],
+        "interfaces": [item.to_json() for item in namespace.interfaces],
         "servers": [_DOCKER_DNS if overlay else "10.20.0.2"],
         "domains": [],
         "environment": shown,
         "sockets": [*listeners(namespace.world, namespace.host, container), *_connections(namespace)],
         "stopped": container["State"]["Paused"],
         "seconds": namespace.world.now() - (rfc3339.parse(container["State"]["StartedAt"]) or 0.0),
-        "neighbours": {one: mac(one) if index.has(on, one) else "" for one, on in near.items()},
+        "neighbours": {item: mac(item) if index.has(on, item) else "" for item, on in near.items()},
         "errors": {"InCsumErrors": 0, "AttemptFails": 7 * connecting},
-        "outside": any(one.gateway for one in namespace.interfaces),
+        "outside": any(item.gateway for item in namespace.interfaces),
     }
 
 
@@ -341,14 +354,14 @@ def _overlay(namespace: _Namespace, request: Obj) -> Obj:
     config = network["IPAM"]["Config"][0]
     gateway = f"{config['Gateway']}/{config['Subnet'].rpartition('/')[2]}"
     data = namespace.world.cluster["DataPathPort"] if namespace.world.cluster else 4789
-    local = [one for one in endpoints if one.host is host]
+    local = [item for item in endpoints if item.host is host]
     nics = [LOOPBACK, Nic("br0", 2, size, "bridge", gateway), Nic("vxlan0", 13, size, "vxlan", master=2, peer=13)]
     nics += [Nic(f"veth{n}", 16 + 2 * n, size, master=2, peer=15 + 2 * n) for n in range(len(local))]
-    remote = [one for one in endpoints if one.host is not host]
+    remote = [item for item in endpoints if item.host is not host]
     return {
-        "interfaces": [one.to_json(**({"port": data} if one.kind == "vxlan" else {})) for one in nics],
-        "forwarding": {mac(one.address): one.host.address for one in remote},
-        "neighbours": {one.address: mac(one.address) for one in remote},
+        "interfaces": [item.to_json(**({"port": data} if item.kind == "vxlan" else {})) for item in nics],
+        "forwarding": {mac(item.address): item.host.address for item in remote},
+        "neighbours": {item.address: mac(item.address) for item in remote},
     }
 
 
@@ -373,7 +386,7 @@ def _balancer(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _balanced(world: World, host: FakeHost, targets: dict[str, list[str]]) -> Iterator[list[str]]:
-    """Yields the client address and virtual IP of this node's connections."""
+    """Yields the client address and virtual IP of each load-balanced connection on this node."""
     for key, rows in connections(world, world.now()).items():
         for conn in rows if key in host.containers else ():
             if conn.state == 1 and conn.remote in targets:
@@ -394,7 +407,7 @@ def _routes(namespace: _Namespace, request: Obj) -> Obj:
 def _connect(namespace: _Namespace, request: Obj) -> Obj:
     results, protocol, limit = [], request.get("protocol") or "tcp", request["limit"]
     for host, port in request["to"]:
-        result = {"host": host, "port": port, "result": "silent", "ms": limit * 1000}
+        result = {"host": host, "port": port, "result": "timed out", "ms": limit * 1000}
         results.append(result)
         nic, endpoint = namespace.reach(host)
         if nic is None:
@@ -414,7 +427,10 @@ def _connect(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _mesh_delivers(world: World, entry: FakeHost, protocol: str, port: int) -> bool:
-    """Returns whether the routing mesh delivers from the entry node to a task; true for non-ingress ports."""
+    """Returns whether the routing mesh delivers a connection to ``port`` on the node ``entry`` to a task.
+
+    Also returns true if the port is not published through the mesh.
+    """
     for (network, address), service in endpoint_index(world).virtual.items():
         ports = service["Endpoint"].get("Ports") or () if world.networks[network]["Ingress"] else ()
         if any(
@@ -438,7 +454,7 @@ def _ping(namespace: _Namespace, request: Obj) -> Obj:
     results, timed_out, index = [], False, endpoint_index(namespace.world)
     for size in request["sizes"]:
         for host in request["to"]:
-            result = {"host": host, "size": size, "result": "silent"}
+            result = {"host": host, "size": size, "result": "timed out"}
             results.append(result)
             nic, endpoint = namespace.reach(host)
             if nic is not None and (nic.network, host) in index.virtual:
@@ -449,7 +465,7 @@ def _ping(namespace: _Namespace, request: Obj) -> Obj:
                 result["result"] = "too big"
             elif endpoint is not None and namespace.round_trip(nic, endpoint, "icmp", "icmp", size):
                 result |= {"result": "ok", "ms": _ms(namespace, endpoint)}
-            timed_out = timed_out or result["result"] == "silent"
+            timed_out = timed_out or result["result"] == "timed out"
     return {"pinged": results, "takes": request["limit"] if timed_out else 0.0}
 
 
@@ -479,7 +495,7 @@ def _resolve(namespace: _Namespace, request: Obj) -> Obj:
 
 
 def _dials(namespace: _Namespace, request: Obj) -> Obj:
-    """Reports a container's outgoing connections, with rates based on those closed in the last minute."""
+    """Simulates a container's outgoing connection attempts, extrapolated from the last minute's connections."""
     container, listens = (
         namespace.container,
         {one["port"] for one in listeners(namespace.world, namespace.host, namespace.container)},

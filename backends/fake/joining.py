@@ -22,15 +22,15 @@ Rule = tuple[str, str, str, int]
 
 
 class FakeNet:
-    """Network between the machines: listeners, and blocked traffic."""
+    """Simulated network between the machines, with its listeners and blocked traffic."""
 
     def __init__(self) -> None:
         self.blocked: set[Rule] = set()
         self.agents: dict[str, list[FakeAgent]] = {}
-        """Listeners by address; several where several machines are checked at once."""
+        """Running port-test agents by IP address. Concurrent join checks can start several on one machine."""
 
     def passes(self, source: str, target: str, protocol: str, port: int) -> bool:
-        """Returns whether traffic gets through."""
+        """Returns whether traffic from ``source`` can reach a port on ``target``."""
         return not any(
             (not a or a == source) and (not b or b == target) and (not p or p == protocol) and (not n or n == port)
             for a, b, p, n in self.blocked
@@ -38,7 +38,7 @@ class FakeNet:
 
 
 class FakeMachine:
-    """Implements ``backends.joining.machine.Machine``: reports facts and responds like the agent."""
+    """Simulated ``backends.joining.machine.Machine``: a host that answers the shell commands of the pre-join checks."""
 
     sudo = False
     python = ""
@@ -66,7 +66,7 @@ class FakeMachine:
 
 
 class FakeAgent:
-    """Implements ``backends.api.ExecSession`` with the protocol of ``backends.joining.agent``."""
+    """Simulates ``backends.joining.agent``, the script that tests a host's swarm ports before it joins."""
 
     command = ("agent",)
 
@@ -88,10 +88,10 @@ class FakeAgent:
         return await self._out.get()
 
     async def write_eof(self) -> None:
-        """Ignored: no more requests follow."""
+        """Does nothing; no more requests follow."""
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Ignored: it has no window."""
+        """Does nothing; the session has no terminal."""
 
     async def wait(self) -> int:
         return 0
@@ -109,7 +109,7 @@ class FakeAgent:
     def _connect(self, request: dict[str, Any]) -> dict[str, Any]:
         def try_port(host: str, port: int) -> str:
             if not self._net.passes(self._machine.address, host, "tcp", port):
-                return "silent"
+                return "timed out"
             # Nodes of the swarm listen on these ports themselves.
             return "ours" if any(port in agent.tcp for agent in self._net.agents.get(host, ())) else "open"
 
@@ -128,12 +128,12 @@ class FakeAgent:
         self.tcp = set()
         return {}
 
-    def _told(self, request: dict[str, Any]) -> dict[str, Any]:
-        return {"heard": sorted(self.received)}
+    def _received(self, request: dict[str, Any]) -> dict[str, Any]:
+        return {"datagrams": sorted(self.received)}
 
 
 class FakeJoinCandidate:
-    """Simulated join candidate. Its engine is a separate server next to the swarm's."""
+    """Simulated host that is about to join the swarm. Its Docker engine is a separate simulated server."""
 
     reach = None
 
@@ -171,7 +171,7 @@ class _CandidateTransport:
         try:
             response = await self._manager.call("POST", path)
         except NotFound as error:
-            raise Unreachable(f"{self._machine.address} does not answer.") from error
+            raise Unreachable(f"{self._machine.address} does not respond.") from error
         socket = str(response.get("socket", "")) if isinstance(response, dict) else ""
         self._inner = transport_for(EndpointSpec(f"unix://{socket}", origin="the demo"))
         return await self._inner.open()
@@ -182,10 +182,10 @@ class _CandidateTransport:
 
 
 class FakeHostConnector:
-    """Simulated host connector.
+    """Provides simulated hosts to add to the swarm, in place of SSH connections.
 
-    A host named ``slow`` does not join in time. One whose address ends in ``.28`` has another node's name and drops
-    incoming UDP. ``nowhere`` does not resolve.
+    A host named ``slow`` times out when joining. A host whose address ends in ``.28`` has the same name as another node
+    and drops incoming UDP. The name ``nowhere`` does not resolve.
     """
 
     def __init__(
@@ -204,10 +204,10 @@ class FakeHostConnector:
             target = parse_hop(text)
         except ValueError as error:
             raise Unreachable(
-                f"{text!r} is no machine.", hint="user@host, user@host:port, or a Host of ~/.ssh/config"
+                f"{text!r} is not a valid host.", hint="user@host, user@host:port, or a Host in ~/.ssh/config"
             ) from error
         if target.host == "nowhere":
-            raise Unreachable("The name nowhere cannot be resolved.", hint="Give its address.")
+            raise Unreachable("The name nowhere cannot be resolved.", hint="Enter its IP address.")
         names = {node.hostname for node in self._snapshot().nodes.values()}
         self._candidate_count += 1
         by_address = bool(re.fullmatch(r"[\d.]+", target.host))
@@ -224,7 +224,7 @@ class FakeHostConnector:
         )
 
     def machine(self, node_id: str) -> Machine | str:
-        """Returns a node's host, or an error for worker-4, which simulates a changed host key."""
+        """Returns a node's simulated machine. For worker-4, returns an error message to simulate a changed host key."""
         node = self._snapshot().nodes.get(node_id)
         if node is None:
             return FakeMachine("box", "192.168.7.21", self.net, self._clock)
@@ -233,7 +233,7 @@ class FakeHostConnector:
         return FakeMachine(node.name, node.address, self.net, self._clock, ahead=0.0)
 
     def remember(self, hostname: str, text: str) -> None:
-        """Does nothing: simulated nodes need no login."""
+        """Does nothing: simulated nodes have no SSH login to save."""
 
     def known_hosts(self) -> tuple[str, ...]:
         return ("worker-6", "worker-7", "edge-9", "db-old")

@@ -12,7 +12,7 @@ from backends.fake.sockets import OUTSIDE, bridge_address, listens
 from backends.fake.world import FakeHost, World
 
 _GATEWAY = "docker_gwbridge"
-#: Address of the load balancer for published ports on that bridge.
+#: Address of the routing mesh's load balancer (``ingress_sbox``) on ``docker_gwbridge``.
 MESH = "172.18.0.2"
 
 
@@ -24,16 +24,16 @@ class Nic(NamedTuple):
     mtu: int = 1500
     kind: str = "veth"
     address: str = ""
-    """In CIDR notation."""
+    """IP address in CIDR notation."""
     gateway: str = ""
     """Default gateway."""
     network: str = ""
-    """ID of the docker network behind it."""
+    """ID of the docker network that the interface belongs to."""
     master: int = 0
     peer: int = 0
 
     def to_json(self, **extra: object) -> Obj:
-        """Returns the interface in the probe's format."""
+        """Returns the interface as the network probe reports it, with the ``extra`` fields added."""
         addresses = [self.address] if self.address else []
         fields = {"name": self.name, "index": self.number, "mtu": self.mtu, "kind": self.kind}
         fields |= {"master": self.master, "peer": self.peer, "port": 0}
@@ -50,7 +50,7 @@ def mtu_of(network: Obj) -> int:
 
 
 def interfaces_of(world: World, host: FakeHost, container: Obj | None) -> list[Nic]:
-    """Returns the interfaces of a container, or of the node itself."""
+    """Returns the network interfaces of ``container``, or of the node if ``container`` is ``None``."""
     if container is None or container["HostConfig"]["NetworkMode"] == "host":
         return list(_of_node(world, host))
     nics, needs_gateway = [LOOPBACK], False
@@ -158,7 +158,7 @@ def _listener(protocol: str, local: str, port: int, process: str) -> Obj:
 
 
 def process_of(container: Obj) -> str:
-    """Returns the name of a container's program."""
+    """Returns the name of a container's main process, such as ``nginx``."""
     return str(container["Path"]).rpartition("/")[2].removesuffix("-foreground")
 
 
@@ -183,7 +183,10 @@ def published(world: World, host: FakeHost) -> Iterator[tuple[str, int, str, int
 
 
 def is_open(world: World, endpoint: FakeEndpoint, protocol: str, port: int, *, inside: bool) -> bool:
-    """Returns whether an endpoint listens on a port. ``inside`` means the caller is in the same namespace."""
+    """Returns whether an endpoint accepts traffic on a port.
+
+    Set ``inside`` if the client is in the endpoint's network namespace, where loopback listeners are reachable too.
+    """
     if endpoint.address == OUTSIDE:
         return port in (80, 443)
     if endpoint.container is None and endpoint.address not in (endpoint.host.address, "127.0.0.1"):
@@ -196,7 +199,7 @@ def is_open(world: World, endpoint: FakeEndpoint, protocol: str, port: int, *, i
 
 
 def rules(world: World, host: FakeHost) -> Iterator[str]:
-    """Yields Docker's iptables rules on a node, in the probe's format."""
+    """Yields Docker's iptables rules on a node as ``iptables-save -c`` lines, each prefixed with its table."""
     bridges = [nic.name for nic in _of_node(world, host) if nic.kind == "bridge"]
     own = ("DOCKER", "DOCKER-INGRESS", "DOCKER-ISOLATION-STAGE-1", "DOCKER-ISOLATION-STAGE-2", "DOCKER-USER")
     for chain in ("INPUT", "FORWARD", "OUTPUT", *own):

@@ -16,7 +16,7 @@ _URL_PATHS = ("/", "/courses", "/index.php", "/healthz", "/static/app.css", "/st
 
 @dataclass(frozen=True)
 class Line:
-    """Line without its newline. ``number`` counts from the start of the container."""
+    """A log line without its newline. ``number`` is its index since the container started."""
 
     number: int
     time: float
@@ -24,7 +24,7 @@ class Line:
     """1 is stdout, 2 is stderr."""
     text: str
     terminated: bool = True
-    """True if it ends in a newline; the last line of a failed program does not."""
+    """True if the line ends with a newline; false for the last line of a failed program."""
 
 
 def _api(r: random.Random, n: int) -> tuple[int, str]:
@@ -135,7 +135,7 @@ _KINDS = {
 
 
 class Log:
-    """Log of one container, with lines at a constant interval."""
+    """Generates the log of one simulated container, with lines at a constant interval."""
 
     def __init__(self, container: Obj) -> None:
         self._container = container
@@ -148,13 +148,13 @@ class Log:
         self._failed = bool(state["ExitCode"])
 
     def count(self, until: float) -> int:
-        """Counts the lines up to a time."""
+        """Returns the number of lines logged up to the time ``until``."""
         if self.end is not None:
             until = min(until, self.end)
         return max(0, int((until - self.start) / self.pace)) if until > self.start else 0
 
     def line(self, number: int, at: float | None = None) -> Line:
-        """Returns line ``number``, counted from 0, at its own time or at ``at``."""
+        """Returns line ``number`` (0-based), timestamped with ``at`` or else its scheduled time."""
         r = random.Random(f"{self._container['Id']}/{number}")
         stream, text = self._make(r, number)
         last = self._failed and self.end is not None and number == self.count(self.end) - 1

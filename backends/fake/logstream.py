@@ -1,4 +1,4 @@
-"""Logs as the API sends them: multiplexed frames, timestamps, details, tail, follow."""
+"""Log responses of the simulated engine: multiplexed frames, timestamps, details, tail and follow."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends.wire import rfc3339
 
 @dataclass(frozen=True)
 class LogSource:
-    """Container whose log is read; ``details`` are the engine's additions to each line."""
+    """A container whose log is streamed; ``details`` are the attributes that the engine adds to each line."""
 
     container: Obj
     details: str = ""
@@ -31,7 +31,10 @@ FindSources = Callable[[], list[LogSource]]
 
 
 def of_tasks(world: World, tasks: Callable[[], Iterable[Obj]]) -> FindSources:
-    """Returns a function that finds the tasks' containers that exist, are on ready nodes and have readable logs."""
+    """Returns a function that lists the containers of ``tasks`` whose logs can be read.
+
+    A container must still exist, be on a ready node and have a log driver other than ``none``.
+    """
 
     def find() -> list[LogSource]:
         result = []
@@ -52,7 +55,7 @@ def of_tasks(world: World, tasks: Callable[[], Iterable[Obj]]) -> FindSources:
 
 
 def readable(container: Obj) -> bool:
-    """Returns whether the container's log driver stores anything."""
+    """Returns whether the container's log can be read, that is, its log driver is not ``none``."""
     return bool(container["HostConfig"]["LogConfig"]["Type"] != "none")
 
 
@@ -61,7 +64,7 @@ def _is_ready(world: World, node_id: str) -> bool:
 
 
 def incomplete_log_warning(world: World, tasks: Iterable[Obj]) -> str:
-    """Returns the manager's in-stream warning about unavailable nodes; empty if there are none."""
+    """Returns the warning that a manager appends to a service log if some tasks' nodes are unavailable, else ``""``."""
     nodes = dict.fromkeys(task["NodeID"] for task in tasks if task.get("NodeID"))
     gone = [f"node {node_id} is not available" for node_id in nodes if not _is_ready(world, node_id)]
     if not gone:
@@ -91,12 +94,12 @@ class _LogFormat:
         return self.framed(line.stream, text.encode("utf-8", "surrogateescape") + (b"\n" if line.terminated else b""))
 
     def framed(self, stream: int, data: bytes) -> bytes:
-        """Formats one message as it is sent."""
+        """Prefixes ``data`` with Docker's 8-byte stream header, unless the container has a TTY."""
         return data if self.tty else struct.pack(">BxxxL", stream, len(data)) + data
 
 
-class _Flood:
-    """Repeats a log's lines with the current time. They are formatted only once, to keep the flood fast."""
+class _LogFlood:
+    """Generates log output at a high rate by repeating preformatted lines with new timestamps."""
 
     _DISTINCT_LINES = 500
 
@@ -110,14 +113,14 @@ class _Flood:
         self._at = None
 
     def due(self, rate: float) -> int:
-        """Counts the lines due since the last call, at ``rate`` a second."""
+        """Returns the number of lines due since the last call, at ``rate`` lines per second."""
         clock = time.monotonic()
         count = 0 if self._at is None else int(rate * (clock - self._at))
         self._at = clock if self._at is None else self._at + count / rate
         return count
 
     def lines(self, count: int, now: float) -> bytes:
-        """Returns the next lines, as frames or as plain text."""
+        """Returns the next ``count`` log lines, as multiplexed frames or, for a TTY, as plain text."""
         if not self._cache:
             self._cache = [self._line(number) for number in range(self._DISTINCT_LINES)]
         pieces = []
@@ -135,7 +138,10 @@ class _Flood:
         return b"".join(pieces)
 
     def _line(self, number: int) -> tuple[int, bytes]:
-        """Returns (stream, text without timestamp). The stream is 0 if it was not requested."""
+        """Returns a log line as (stream number, text without timestamp).
+
+        The stream number is 1 for stdout, 2 for stderr, or 0 if the client did not request the line's stream.
+        """
         source, log = self._logs[number % len(self._logs)]
         line = log.line(number)
         text = f"{source.details} {line.text}" if self._format.details else line.text
@@ -146,9 +152,9 @@ class _Flood:
 def open_log(
     api: Api, request: HttpRequest, find: FindSources, *, tty: bool, swarm: bool = False, final_message: str = ""
 ) -> Stream:
-    """Starts a response with the logs of the containers that ``find`` returns.
+    """Returns a streaming response with the logs of the containers that ``find`` returns.
 
-    ``swarm`` marks a manager's response. Raises ``HttpError`` if neither stream is requested.
+    Set ``swarm`` for logs served by a manager. Raises ``HttpError`` if neither stdout nor stderr is requested.
     """
     log_format = _LogFormat(
         request.flag("stdout"), request.flag("stderr"), request.flag("timestamps"), request.flag("details"), tty
@@ -192,11 +198,12 @@ async def _parts(past: list[bytes], more: AsyncIterator[bytes] | None) -> AsyncI
 async def _follow(
     api: Api, find: FindSources, log_format: _LogFormat, until: float, swarm: bool
 ) -> AsyncIterator[bytes]:
-    """Follows new output: for a container until it exits, for tasks indefinitely, including new tasks.
+    """Yields log lines as they are written, for ``follow=true``.
 
-    A node that was down in between sends nothing more to existing followers; its agent considers them finished.
+    A container's log ends when the container exits. A service log (``swarm``) never ends and includes new tasks. As in
+    real Swarm, a node that has been down sends nothing more to streams that were already open.
     """
-    flood = _Flood(log_format, [(source, Log(source.container)) for source in find()])
+    flood = _LogFlood(log_format, [(source, Log(source.container)) for source in find()])
     sent: dict[str, int] = {}
     served: dict[str, bool] = {}
     active = True

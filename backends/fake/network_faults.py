@@ -1,7 +1,8 @@
-"""Network faults of the simulated swarm. Each is a small function that modifies a node's responses.
+"""Network faults of the simulated swarm.
 
-Tests add their own to ``World.network_faults``, for example ``lambda do, host, response:
-response.update(forwards=False) if (do, host) == ("node", "worker-1") else None``.
+Each fault is a small function that modifies a node's responses to the network probe's requests. Tests add their own to
+``World.network_faults``, for example ``lambda do, host, response: response.update(forwards=False) if (do, host) ==
+("node", "worker-1") else None``.
 """
 
 from __future__ import annotations
@@ -9,21 +10,25 @@ from __future__ import annotations
 from backends.fake.engine_json import Obj
 from backends.fake.world import FakeHost, NetworkFault, World
 
-#: Stages passed by a packet that is delivered.
+#: Stages that a delivered packet completes: it reaches the target's interface, then passes its firewall.
 DELIVERED = ("arrived", "passed")
 
 
 def apply_faults(world: World, do: str, host: FakeHost, response: Obj) -> Obj:
-    """Applies all network faults to a host's response and returns it."""
+    """Applies the simulated network faults to ``response`` in place, and returns it.
+
+    ``response`` is the reply of the network probe on ``host`` to a request of type ``do``.
+    """
     for change in world.network_faults:
         change(do, host.name, response)
     return response
 
 
 def delivery_stages(world: World, source: FakeHost, target: FakeHost, port: str, size: int = 84) -> tuple[str, ...]:
-    """Returns the stages that a packet from ``source`` reaches on ``target``.
+    """Returns the stages of delivery that a packet from ``source`` to ``target`` completes despite network faults.
 
-    ``port`` is ``4789 udp``, ``ESP`` or ``icmp``. Faults see this as a ``packet`` request.
+    The result is ``()`` if the packet is lost, ``("arrived",)`` if the target's firewall drops it, and otherwise
+    ``DELIVERED``. ``port`` is a string such as ``4789 udp``, ``ESP`` or ``icmp``.
     """
     packet = {"to": target.name, "port": port, "size": size, "way": DELIVERED}
     return DELIVERED if source is target else tuple(apply_faults(world, "packet", source, packet)["way"])
@@ -35,13 +40,16 @@ def arrives(world: World, source: FakeHost, target: FakeHost, port: str, size: i
 
 
 def overlay_stages(world: World, source: FakeHost, target: FakeHost, network: Obj, size: int = 84) -> tuple[str, ...]:
-    """Returns the stages that a container's packet reaches on another node."""
+    """Returns the ``delivery_stages`` of a container's packet on ``network``, sent as VXLAN or, if encrypted, ESP."""
     port = "ESP" if "encrypted" in network["Options"] else "4789 udp"
     return DELIVERED if network["Driver"] != "overlay" else delivery_stages(world, source, target, port, size)
 
 
 def lost(source: str, target: str, port: str = "", above: int = 0) -> NetworkFault:
-    """Loses packets from one node to another: those for a port, those above a size, or all."""
+    """Returns a fault that drops packets from the node ``source`` to the node ``target``.
+
+    ``port`` limits it to one port, and ``above`` to packets larger than that size.
+    """
 
     def change(do: str, host: str, response: Obj) -> None:
         if do == "packet" and (host, response["to"]) == (source, target) and port in ("", response["port"]):
@@ -51,7 +59,10 @@ def lost(source: str, target: str, port: str = "", above: int = 0) -> NetworkFau
 
 
 def dropped(source: str, address: str, target: str, port: int) -> NetworkFault:
-    """Makes the firewall on ``target`` drop what ``source``, at ``address``, sends to a UDP port."""
+    """Returns a fault in which ``target``'s firewall drops UDP packets to ``port`` from the node ``source``.
+
+    ``address`` is the IP address of ``source``.
+    """
     rule = f"filter [9120:1185600] -A INPUT -s {address}/32 -p udp -m udp --dport {port} -j DROP"
 
     def change(do: str, host: str, response: Obj) -> None:

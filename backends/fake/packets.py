@@ -1,4 +1,4 @@
-"""Builds raw packets, including the demo's TCP exchanges, which look the same at both ends."""
+"""Builds raw IP packets for simulated captures. Both ends of a simulated connection see the same packets."""
 
 from __future__ import annotations
 
@@ -42,13 +42,16 @@ def tcp(
     acknowledged: int = 0,
     ident: int = 7,
 ) -> bytes:
-    """Returns a TCP packet."""
+    """Returns a TCP segment inside an IP packet. ``source`` and ``target`` are (address, port)."""
     head = struct.pack("!HHIIBBHHH", source[1], target[1], sequence, acknowledged, 0x50, flags, 65535, 0, 0)
     return ip(source[0], target[0], 6, head + body, ident)
 
 
 def captured(world: World, container_id: str, since: float, until: float) -> Iterator[tuple[float, int, bytes]]:
-    """Yields the packets that a container sends (direction 0) and receives (direction 1) in a period."""
+    """Yields (time, direction, IP packet) for a container's traffic between ``since`` and ``until``.
+
+    The direction is 0 for sent packets and 1 for received ones.
+    """
     for row in connections(world, until).get(container_id, ()):
         is_client = row.port > row.remote_port
         client, server = (row.port, row.remote_port) if is_client else (row.remote_port, row.port)
@@ -87,12 +90,15 @@ def captured(world: World, container_id: str, since: float, until: float) -> Ite
 
 
 def encode_capture(world: World, request: Obj, since: float, until: float) -> str:
-    """Returns a period's packets in the format of the probe's capture records."""
+    """Returns the simulated packets between ``since`` and ``until`` as the network probe sends a capture.
+
+    The packets are packed into records, compressed with zlib and encoded in base64.
+    """
     records = list[bytes]()
-    for number, container_id in enumerate(request["places"]):
+    for number, container_id in enumerate(request["namespaces"]):
         for at, direction, data in captured(world, container_id, since, until):
             ports = struct.unpack_from("!HH", data, 20)
             if not request["port"] or (request["port"] in ports and request["protocol"] != "udp"):
-                truncated = data[: request["most"]]
+                truncated = data[: request["snaplen"]]
                 records.append(RECORD.pack(number, direction, int(at * 1e9), len(truncated)) + truncated)
     return binascii.b2a_base64(zlib.compress(b"".join(records)), newline=False).decode()

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Profile:
-    """What a container of an image looks like from inside."""
+    """The simulated contents and behavior of an image's containers."""
 
     shells: tuple[str, ...] = ("sh",)
     user: str = "root"
@@ -16,7 +16,7 @@ class Profile:
     processes: tuple[tuple[str, str], ...] = ()
     """(user, command) of the processes other than PID 1."""
     log: str = "plain"
-    """Kind of its log lines; see ``loglines``."""
+    """The kind of log lines that the container prints; see ``loglines``."""
     files: dict[str, str] = field(default_factory=dict)
     health: tuple[str, ...] = ()
     cpu: float = 2.0
@@ -105,7 +105,7 @@ _PROFILES: dict[str, Profile] = {
 
 
 def profile_of(image: str) -> Profile:
-    """Returns the profile of an image reference; a plain Debian for unknown ones."""
+    """Returns the profile of an image reference; unknown images get a plain Debian profile."""
     name = image.partition("@")[0]
     repository = name.rpartition(":")[0] if ":" in name.rpartition("/")[2] else name
     if repository in _PROFILES:

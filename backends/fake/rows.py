@@ -26,7 +26,7 @@ _STEPS = (
 
 
 def human(seconds: float) -> str:
-    """Formats a duration as the engine does."""
+    """Formats a duration as ``docker ps`` does, such as ``About an hour``."""
     s = int(max(0.0, seconds))
     text = next(template for limit, template in _STEPS if s < limit)
     h = int(s / 3600 + 0.5)
@@ -34,7 +34,7 @@ def human(seconds: float) -> str:
 
 
 def status(container: Obj, now: float) -> str:
-    """Returns the text of the ``Status`` column."""
+    """Returns a container's status as ``docker ps`` shows it, such as ``Up 3 hours (healthy)``."""
     state = container["State"]
     name: str = state["Status"]
     if name in ("running", "paused"):
@@ -81,7 +81,7 @@ def container_row(container: Obj, now: float) -> Obj:
 
 
 def service_row(world: World, service: Obj, *, counts: bool) -> Obj:
-    """Returns a row of ``GET /services``; ``counts`` is ``?status=true``."""
+    """Returns a service's entry in ``GET /services``. ``counts`` adds the task counts, as ``?status=true`` does."""
     if not counts:
         return service
     tasks = world.tasks_of(service["ID"])
@@ -104,12 +104,12 @@ def service_row(world: World, service: Obj, *, counts: bool) -> Obj:
 
 
 def network_row(network: Obj) -> Obj:
-    """Returns a row of ``GET /networks``, which has no endpoints."""
+    """Returns a network's entry in ``GET /networks``, where ``Containers`` is always empty."""
     return {**network, "Containers": {}}
 
 
 def network_inspect(world: World, host: FakeHost, network: Obj, *, verbose: bool) -> Obj:
-    """Returns ``GET /networks/ID`` as the engine of ``host`` knows it."""
+    """Returns the response to ``GET /networks/ID`` from the engine of ``host``."""
     key, name = network["Id"], network["Name"]
     containers: Obj = {}
     for container in host.containers.values():

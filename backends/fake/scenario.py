@@ -1,4 +1,4 @@
-"""Scenarios by name. Each is a function that fills a world; their contents are in ``scenes``."""
+"""Registry of the simulation's scenarios, such as ``demo``. The functions in ``scenes`` create their objects."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from backends.fake.world import World
 
 @dataclass(eq=False)
 class Scene:
-    """A world ready to be served. One of its servers runs the ``background`` tasks."""
+    """A running simulation scenario: the simulated swarm, its orchestrator and its background coroutines.
+
+    If several servers share a ``Scene``, only one runs the ``background`` coroutines.
+    """
 
     world: World
     host: str
@@ -33,8 +36,8 @@ class Scene:
 
 #: All scenarios, with descriptions for ``--help``.
 SCENARIOS = {
-    "demo": "the made-up swarm of the design, living",
-    "quiet": "the same at 14:32:07, standing still",
+    "demo": "a simulated swarm with ongoing activity",
+    "quiet": "the same swarm, frozen at 14:32:07",
     "plain": "one engine without a swarm",
     "worker": "an engine that is only a worker",
     "no-quorum": "a manager without a leader",
@@ -49,13 +52,13 @@ def open_scene(
 ) -> Scene:
     """Builds a scenario; raises ``ValueError`` for an unknown name.
 
-    ``count`` containers and ``rate`` events a second are for ``synthetic`` only.
+    ``count`` (containers) and ``rate`` (events per second) apply only to ``synthetic``.
     """
     from backends.fake.network_faults import DEMO_FAULTS
     from backends.fake.scenes import demo, hostile, small, synthetic
 
     if name not in SCENARIOS:
-        raise ValueError(f"no scenario {name!r}; there are: {', '.join(SCENARIOS)}")
+        raise ValueError(f"unknown scenario {name!r}; available: {', '.join(SCENARIOS)}")
     world = World(clock or (FixedClock() if name == "quiet" else time.time), seed)
     if name in ("demo", "quiet"):
         world.network_faults.extend(DEMO_FAULTS)

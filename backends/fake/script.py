@@ -15,7 +15,7 @@ from backends.fake.world import FakeHost
 
 
 def start(scene: Scene) -> None:
-    """Schedules the first steps; each schedules the next."""
+    """Starts the demo activity by scheduling its first steps. Each step schedules its successor."""
     activity = DemoActivity(scene)
     activity.after(0.8, activity.crash_loop)
     activity.after(3.0, activity.resume_rollout)
@@ -28,7 +28,7 @@ def start(scene: Scene) -> None:
 
 
 class DemoActivity:
-    """Steps of the demo, all deterministic for a seed."""
+    """Scripted changes to the demo swarm; deterministic for a given seed."""
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
@@ -37,11 +37,9 @@ class DemoActivity:
         self._round = 0
 
     def after(self, delay: float, step: Callable[[], None]) -> None:
-        """Runs a step once, later."""
         self.world.schedule.after(delay, step)
 
     def every(self, period: float, step: Callable[[], None]) -> None:
-        """Runs a step repeatedly."""
 
         def again() -> None:
             step()
@@ -53,7 +51,7 @@ class DemoActivity:
         return next((s for s in self.world.services.values() if s["Spec"]["Name"] == name), None)
 
     def crash_loop(self) -> None:
-        """Resumes the unfinished tasks of shop_worker. Each slot then fails about every eight seconds."""
+        """Starts the demo's crash loop, in which the tasks of ``shop_worker`` fail about every eight seconds."""
         service = self._service("shop_worker")
         if service is None:
             return
@@ -65,7 +63,7 @@ class DemoActivity:
                 self.after(self.world.random.uniform(0.5, 4.0), lambda t=task: self.scene.orchestrator.wake(t))  # type: ignore[misc]
 
     def resume_rollout(self) -> None:
-        """Starts the second attempt of slot 4; the rest of shop_api follows."""
+        """Continues the rolling update of ``shop_api``, which is in progress at slot 4 when the demo starts."""
         service = self._service("shop_api")
         if service is None:
             return
@@ -82,7 +80,7 @@ class DemoActivity:
         self.scene.rollouts.start(service, pending=rest)
 
     def restart_rollout(self) -> None:
-        """Updates shop_api to its other version, a minute after its last update."""
+        """Rolls out the previous spec of ``shop_api`` if no update has run for a minute. Called every second."""
         service = self._service("shop_api")
         if service is None or (service.get("UpdateStatus") or {}).get("State") == "updating":
             self._since_rollout = 0
@@ -102,13 +100,13 @@ class DemoActivity:
         ]
 
     def probes(self) -> None:
-        """Runs health checks: three exec events each, which a list should hide."""
+        """Emits the exec events of routine health checks, which the UI's event list should hide."""
         for host in self.world.hosts.values():
             for container in self._running(host, checked=True)[:2]:
                 container_ops.probe(self.world, host, container)
 
     def flap(self) -> None:
-        """Makes one checked container unhealthy for five seconds."""
+        """Makes a container with a health check unhealthy for five seconds."""
         hosts = [self.world.hosts[n] for n in ("manager-1", "manager-3") if n in self.world.hosts]
         host = hosts[self._round % len(hosts)]
         candidates = [b for b in self._running(host, checked=True) if "shop_api" not in b["Name"]]
@@ -124,7 +122,7 @@ class DemoActivity:
         self.after(5.0, recover)
 
     def visitor(self) -> None:
-        """Alternates between restarting toolbox and briefly connecting it to myoverlaynetwork."""
+        """Alternates between restarting the container ``toolbox`` and briefly connecting it to an overlay network."""
         self._round += 1
         host = self.world.hosts["manager-1"]
         container = next((c for c in host.containers.values() if c["Name"] == "/toolbox"), None)
@@ -145,7 +143,7 @@ class DemoActivity:
             self.after(9.0, disconnect)
 
     def labels(self) -> None:
-        """Adds and removes a label of manager-2."""
+        """Toggles the label ``maintenance`` on the node ``manager-2``."""
         node = self.world.nodes.get(self.world.hosts["manager-2"].node_id)
         if node is None:
             return
@@ -155,7 +153,7 @@ class DemoActivity:
         cluster.update_node(self.world, self.scene.orchestrator, node, spec)
 
     def temporary_config(self) -> None:
-        """Creates a config, and removes it a while later."""
+        """Creates a swarm config and removes it 30 seconds later."""
         name = f"shop_nginx_v{3 + self._round}"
         if any(c["Spec"]["Name"] == name for c in self.world.configs.values()):
             return

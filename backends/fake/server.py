@@ -1,4 +1,4 @@
-"""HTTP server on a unix socket that acts as one engine of a simulated world."""
+"""HTTP server on a unix socket that acts as one simulated Docker engine."""
 
 from __future__ import annotations
 
@@ -51,9 +51,9 @@ _VERSIONED = re.compile(r"^/v(\d+)\.(\d+)(/.*)$")
 class FakeServer:
     """Simulated engine: ``async with FakeServer("demo") as server: connect(server.socket_path)``.
 
-    ``scenario`` is a name from ``backends.fake.scenario``, or an existing scene so that several servers can share one
-    swarm. ``node`` is the engine's host name and defaults to the scene's. ``api`` overrides the highest API version.
-    ``engine`` is a host outside the swarm.
+    ``scenario`` is a name from ``backends.fake.scenario``, or an existing ``Scene`` so that several servers can share
+    one swarm. ``node`` is the host name of the node to serve; the scenario provides a default. To serve a host outside
+    the swarm instead, pass it as ``engine``. ``api`` overrides the highest API version.
     """
 
     def __init__(
@@ -86,17 +86,15 @@ class FakeServer:
         self._background: list[asyncio.Task[None]] = []
         self._pending_changes: list[asyncio.Task[None]] = []
         self.child_servers: dict[tuple[str, str], FakeServer] = {}
-        """Engines of other nodes by name, and of machines outside of the swarm by name and address."""
+        """Servers started by this one. The key is ``(name, "")`` for a node and ``(name, address)`` for other hosts."""
         self._connections: dict[asyncio.Task[None], asyncio.StreamWriter] = {}
 
     @property
     def socket_path(self) -> str:
-        """Path of its socket."""
         return self._path
 
     @property
     def counters(self) -> RequestCounters:
-        """Requests and bytes by path."""
         return self.api.counters
 
     async def __aenter__(self) -> FakeServer:
@@ -109,7 +107,7 @@ class FakeServer:
         await self.stop()
 
     async def start(self) -> None:
-        """Starts listening and runs the scene's background tasks."""
+        """Starts listening and, unless another server already runs them, starts the scenario's background tasks."""
         if not self._path:
             self._folder = tempfile.mkdtemp(prefix="dnet-fake-")
             self._path = os.path.join(self._folder, "engine.sock")
@@ -138,13 +136,13 @@ class FakeServer:
             os.unlink(self._path)
 
     async def restart(self, downtime: float = 0.0) -> None:
-        """Drops all connections and comes back after ``downtime`` seconds, keeping the replay buffer."""
+        """Drops all connections and listens again after ``downtime`` seconds, keeping the replay buffer."""
         await self.hang_up()
         await asyncio.sleep(downtime)
         await self.listen()
 
     async def stop(self) -> None:
-        """Ends the server and removes its socket."""
+        """Stops the server and removes its socket."""
         for child in self.child_servers.values():
             await child.stop()
         self.child_servers.clear()
@@ -167,7 +165,10 @@ class FakeServer:
         return self.child_servers[node, ""].socket_path
 
     async def _start_standalone(self, name: str, address: str) -> str:
-        """Implements ``Api.start_standalone``. A host that has a node's name is still a separate host."""
+        """Starts a simulated engine outside the swarm, or reuses it, and returns its socket path.
+
+        It is a separate host even if a swarm node has the same name.
+        """
         child = self.child_servers.get((name, address))
         if child is None:
             host = FakeHost(name, address)
@@ -189,7 +190,7 @@ class FakeServer:
         except (ConnectionError, asyncio.CancelledError):
             pass
         except Exception:
-            _LOG.exception("a stream of the simulation failed")
+            _LOG.exception("a simulated stream failed")
         finally:
             del self._connections[task]
             writer.transport.abort() if writer.is_closing() else writer.close()
@@ -237,7 +238,10 @@ class FakeServer:
         return False
 
     def _apply_on_quorum(self, call: Callable[[Api], Awaitable[Reply]]) -> None:
-        """Applies an undecided change once more than half of the managers are back."""
+        """Runs the request handler ``call`` once the swarm regains quorum.
+
+        This simulates a change that is reported as failed during a quorum loss but is applied later.
+        """
 
         async def apply() -> None:
             await call(self.api)

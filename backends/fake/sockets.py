@@ -36,8 +36,11 @@ _ESTABLISHED, _CONNECTING, _TIME_WAIT = 1, 2, 6
 _TIME_WAIT_SECONDS = 60
 
 
-class _Flow(NamedTuple):
-    """Connections between two services; an empty name is an external host."""
+class _SimulatedFlow(NamedTuple):
+    """Simulated TCP connections from the service ``caller`` to the service ``callee``.
+
+    An empty name stands for a host outside the swarm. ``held`` is the number of long-lived connections.
+    """
 
     caller: str
     callee: str
@@ -47,32 +50,32 @@ class _Flow(NamedTuple):
     pause: int = 0
     """Seconds between short-lived connections; 0 for none."""
     slot: int = 0
-    """Slot that receives two thirds of the connections; 0 spreads them evenly."""
+    """Slot of the ``callee`` service's task that receives two thirds of the connections; 0 spreads them evenly."""
     direct: bool = False
-    """Whether the caller resolves the tasks instead of the virtual IP."""
+    """Whether the client service connects directly to task addresses instead of to the virtual IP."""
     resolves_once: bool = False
-    """Whether the caller keeps using their old addresses during an update."""
+    """Whether the client service keeps connecting to old task addresses during a rolling update of ``callee``."""
 
 
 _FLOWS = (
-    _Flow("", "edge_traefik", 443, "ingress", 46, 2),
-    _Flow("", "edge_traefik", 80, "ingress", 15),
-    _Flow("", "webapp1", 80, "ingress", 9, 7),
-    _Flow("edge_traefik", "shop_web", 8080, "edge_public", 54, 5),
-    _Flow("edge_traefik", "observe_grafana", 3000, "edge_public", 2),
-    _Flow("shop_web", "shop_api", 8080, "shop_frontend", 89, 2, slot=6, direct=True, resolves_once=True),
-    _Flow("shop_api", "shop_postgres", 5432, "shop_backend", 56, 20),
-    _Flow("shop_api", "", 443, "shop_frontend", 4, 9),
-    _Flow("shop_worker", "shop_postgres", 5432, "shop_backend", 4),
-    _Flow("observe_grafana", "observe_prometheus", 9090, "observe_metrics", 1, 15),
-    _Flow("observe_prometheus", "shop_api", 8080, "shop_backend", 8, 2, direct=True),
-    _Flow("observe_prometheus", "observe_node-exporter", 9100, "observe_metrics", 6, direct=True),
-    _Flow("webapp1", "mysql", 3306, "myoverlaynetwork", 5, 4),
+    _SimulatedFlow("", "edge_traefik", 443, "ingress", 46, 2),
+    _SimulatedFlow("", "edge_traefik", 80, "ingress", 15),
+    _SimulatedFlow("", "webapp1", 80, "ingress", 9, 7),
+    _SimulatedFlow("edge_traefik", "shop_web", 8080, "edge_public", 54, 5),
+    _SimulatedFlow("edge_traefik", "observe_grafana", 3000, "edge_public", 2),
+    _SimulatedFlow("shop_web", "shop_api", 8080, "shop_frontend", 89, 2, slot=6, direct=True, resolves_once=True),
+    _SimulatedFlow("shop_api", "shop_postgres", 5432, "shop_backend", 56, 20),
+    _SimulatedFlow("shop_api", "", 443, "shop_frontend", 4, 9),
+    _SimulatedFlow("shop_worker", "shop_postgres", 5432, "shop_backend", 4),
+    _SimulatedFlow("observe_grafana", "observe_prometheus", 9090, "observe_metrics", 1, 15),
+    _SimulatedFlow("observe_prometheus", "shop_api", 8080, "shop_backend", 8, 2, direct=True),
+    _SimulatedFlow("observe_prometheus", "observe_node-exporter", 9100, "observe_metrics", 6, direct=True),
+    _SimulatedFlow("webapp1", "mysql", 3306, "myoverlaynetwork", 5, 4),
 )
 
 
 class _TaskEndpoint(NamedTuple):
-    """A running task on a network."""
+    """A running task's IP address on one network, with its container, host and slot."""
 
     container_id: str
     host: str
@@ -81,7 +84,7 @@ class _TaskEndpoint(NamedTuple):
 
 
 class FakeConnection(NamedTuple):
-    """One end of a connection, as its node's kernel sees it."""
+    """One end of a connection, as listed in its node's socket table."""
 
     container_id: str
     local: str
@@ -92,7 +95,10 @@ class FakeConnection(NamedTuple):
 
 
 def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
-    """Returns all sockets of a node by container, in report format. ``new`` holds every listed connection."""
+    """Returns a simulated node's sockets by container ID, as dnet-tui's monitoring script on a node reports them.
+
+    All connections are listed in ``SocketChanges.new``.
+    """
     host = world.host_of(node_id)
     if host is None:
         return {}
@@ -114,7 +120,7 @@ def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
 
 
 def connections(world: World, now: float) -> dict[str, list[FakeConnection]]:
-    """Returns the ends of all connections by container."""
+    """Returns the simulated TCP connections at the time ``now``, by container ID."""
     return _cached_connections(world, world.changes, int(now))
 
 
@@ -138,12 +144,12 @@ def listens(world: World, container: Obj) -> tuple[int, ...]:
 
 
 def bridge_address(container_id: str) -> str:
-    """Returns the address of a container on its node's ``docker_gwbridge``, by which it reaches the outside."""
+    """Returns a container's address on its node's ``docker_gwbridge``, which carries its external traffic."""
     pid = pid_of(container_id)
     return f"172.18.{pid >> 8}.{pid & 255}"
 
 
-def _connections(world: World, flow: _Flow, first: int, now: int) -> Iterator[FakeConnection]:
+def _connections(world: World, flow: _SimulatedFlow, first: int, now: int) -> Iterator[FakeConnection]:
     """Yields both ends of a flow's connections. Source ports start at ``first``."""
     network = next((key for key, one in world.networks.items() if one["Name"] == flow.network), "")
     callers, callees = _task_endpoints(world, flow.caller, network), _task_endpoints(world, flow.callee, network)
@@ -162,7 +168,7 @@ def _connections(world: World, flow: _Flow, first: int, now: int) -> Iterator[Fa
     for port, number, state in ports:
         caller = callers[number % len(callers)] if callers else None
         target = callees[number % len(callees)] if callees else None
-        if favourite is not None:  # every caller has connections to it, and to others
+        if favourite is not None:  # every caller connects to the favourite task and to the others
             turn, other = divmod(number, 3)
             caller = callers[turn % len(callers)]
             target = favourite if other else callees[turn // len(callers) % len(callees)]
@@ -173,7 +179,7 @@ def _connections(world: World, flow: _Flow, first: int, now: int) -> Iterator[Fa
                 yield FakeConnection(caller.container_id, caller.address, port, remote, flow.port, _CONNECTING)
             continue
         if caller is not None:
-            # Outward it goes through the node's own bridge.
+            # External traffic leaves through the node's docker_gwbridge.
             local = caller.address if target is not None else bridge_address(caller.container_id)
             yield FakeConnection(caller.container_id, local, port, remote, flow.port, state)
         if target is not None and (caller is None or state == _ESTABLISHED):
@@ -185,7 +191,7 @@ def _connections(world: World, flow: _Flow, first: int, now: int) -> Iterator[Fa
 
 
 def _task_endpoints(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """The running tasks of a service that are on a network, by slot."""
+    """Returns a service's running tasks on a network, ordered by slot."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), None)
     endpoints = []
     for task in world.tasks_of(service["ID"]) if service is not None else ():
@@ -205,7 +211,7 @@ def _by_slot(end: _TaskEndpoint) -> tuple[int, str]:
 
 
 def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -> bool:
-    """Returns whether packets get from the caller's node to a task and back."""
+    """Returns whether packets can travel both ways between the node ``caller`` and a task."""
     if not target.container_id:
         return False
     hosts = world.hosts[caller], world.hosts[target.host]
@@ -213,7 +219,7 @@ def _reachable(world: World, network: str, caller: str, target: _TaskEndpoint) -
 
 
 def _replaced(world: World, name: str, network: str) -> list[_TaskEndpoint]:
-    """Returns the now unused addresses of tasks that a running update has replaced."""
+    """Returns the former addresses of a service's tasks that a rolling update in progress has replaced."""
     service = next((one for one in world.services.values() if one["Spec"]["Name"] == name), {})
     update, taken = service.get("UpdateStatus") or {}, world.taken(network) if service else set()
     by_slot = {}

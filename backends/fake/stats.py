@@ -14,8 +14,11 @@ NO_LIMIT = 33_500_000_000
 
 
 def sample(world: World, container: Obj, number: int, at: float | None = None) -> Obj:
-    """Returns sample ``number`` of a stream, as of now or of another time. Usage varies around the values of the
-    image's profile."""
+    """Returns a container's simulated resource usage at the time ``at`` (default: now).
+
+    ``number`` is the sample's index in the stats stream; sample 0 has no previous CPU reading. The values fluctuate
+    around those in the image's ``Profile``.
+    """
     profile = profile_of(container["Config"]["Image"])
     if not container["State"]["Running"]:
         return {

@@ -1,4 +1,4 @@
-"""Simulated engine in a thread of its own, so that the demo never stalls the user interface's loop."""
+"""Runs a simulated engine in its own thread, so that the demo never stalls the UI's event loop."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class ThreadedFakeServer:
             await self._end.wait()
 
     def start(self) -> ThreadedFakeServer:
-        """Starts the server; returns when it listens. Raises its errors."""
+        """Starts the server and waits until it is listening. Re-raises any startup error."""
         self._thread.start()
         self._ready.wait()
         if self._failure is not None:
@@ -58,7 +58,7 @@ class ThreadedFakeServer:
         return self
 
     def stop(self) -> None:
-        """Ends the server; returns when its thread has ended."""
+        """Stops the server and waits for its thread to exit."""
         if self._loop is not None and self._end is not None and self._thread.is_alive():
             try:
                 self._loop.call_soon_threadsafe(self._end.set)
@@ -76,24 +76,25 @@ class ThreadedFakeServer:
 
     @property
     def server(self) -> FakeServer:
-        """The server itself; use it only through ``call``, except for reading counters."""
+        """The wrapped server. Access it only through ``call``, except to read counters."""
         if self._server is None:
             raise RuntimeError("the server was not started")
         return self._server
 
     @property
     def socket_path(self) -> str:
-        """Path of its socket."""
         return self.server.socket_path
 
     def engine_of(self, node: str) -> str:
-        """The socket of another node's engine."""
+        """Returns the socket path of another node's engine."""
         assert self._loop is not None
         return asyncio.run_coroutine_threadsafe(self.server.engine_of(node), self._loop).result()
 
     def call(self, function: Callable[[FakeServer], _T]) -> _T:
-        """Runs ``function(server)`` in the server's loop, for example to change the world; returns its result. Raises
-        ``RuntimeError`` once the server has ended."""
+        """Runs ``function(server)`` in the server's thread and returns its result.
+
+        Use this to read or change the simulation safely. Raises ``RuntimeError`` if the server is not running.
+        """
         if self._loop is None:
             raise RuntimeError("the server was not started")
         done: Future[_T] = Future()

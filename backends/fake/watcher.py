@@ -1,4 +1,4 @@
-"""Simulated node watcher, which reports the simulated containers' stats."""
+"""Simulation of the watcher, the script that reports resource usage and connections from each node."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _T = TypeVar("_T")
 
 
 class FakeWatcher:
-    """Implements ``backends.api.ExecSession`` for the watcher of one simulated node."""
+    """``backends.api.ExecSession`` that reports the resource usage and connections of one simulated node."""
 
     command = ("simulated",)
 
@@ -42,7 +42,7 @@ class FakeWatcher:
         self._request_changed = asyncio.Event()
         self._greeted = False
         self._cpu_times: dict[str, int] = {}
-        """CPU time of each container so far."""
+        """Cumulative CPU time of each container."""
         self._busy = 0
         self._sockets: dict[str, SocketChanges] = {}
         self._round = 0
@@ -109,17 +109,17 @@ class FakeWatcher:
         return TrafficReport(time.monotonic(), self._request.traffic, 1.1, changed, gone)
 
     async def write(self, data: bytes) -> None:
-        """Accepts sampling requests. The watcher's source code, which is sent first, is ignored."""
+        """Updates what is sampled from each JSON request line in ``data``. Ignores all other lines."""
         for row in data.split(b"\n"):
             if row.startswith(b"{"):
                 self._request = _read_wanted(row)
                 self._request_changed.set()
 
     async def write_eof(self) -> None:
-        """Ignored: ``close`` ends it."""
+        """Does nothing; only ``close`` ends the session."""
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Ignored: it has no window."""
+        """Does nothing; the session has no terminal."""
 
     async def wait(self) -> int:
         return 0

@@ -1,6 +1,7 @@
-"""State of a simulated swarm: its hosts, and Engine JSON in plain dictionaries.
+"""State of a simulated swarm: its hosts, and its objects as dictionaries of Engine API JSON.
 
-``orchestrator``, ``rollout``, ``container_ops`` and ``cluster`` modify it; ``rows`` renders it.
+The modules ``orchestrator``, ``rollout``, ``container_ops`` and ``cluster`` modify this state, and ``rows`` renders it
+as API responses.
 """
 
 from __future__ import annotations
@@ -29,41 +30,41 @@ _TERMINAL_STATES = frozenset({"complete", "shutdown", "failed", "rejected", "rem
 
 @dataclass(eq=False)
 class FakeHost:
-    """Machine with an engine."""
+    """A simulated machine and its engine."""
 
     name: str
     address: str = "192.0.2.1"
     node_id: str = ""
-    """Node ID in the swarm; empty on a plain engine."""
+    """Node ID in the swarm; empty on a standalone engine."""
     engine: str = "28.5.2"
     api: str = "1.51"
     info: Obj = field(default_factory=dict)
-    """Overrides for fields of ``/info``."""
+    """Values that replace the defaults in the response to ``GET /info``."""
     containers: dict[str, Obj] = field(default_factory=dict)
     """Containers as ``GET /containers/ID/json`` returns them."""
     networks: dict[str, Obj] = field(default_factory=dict)
-    """Networks of this machine alone."""
+    """The host's local networks."""
     stale: dict[str, dict[str, Obj]] = field(default_factory=dict)
-    """Endpoints of removed containers, by network and endpoint ID, as an inspect lists them."""
+    """Stale endpoints left by removed containers, by network and endpoint ID, in network inspect format."""
     volumes: dict[str, Obj] = field(default_factory=dict)
     images: dict[str, Obj] = field(default_factory=dict)
     build_steps: int = 0
-    """Steps in its build cache, of which four are in use."""
+    """Number of entries in the host's build cache. The first four are reported as in use."""
     execs: dict[str, Any] = field(default_factory=dict)
     bus: Bus = field(default_factory=Bus)
     ahead: float = 0.0
-    """Seconds by which its clock is ahead: in its info and in its own events."""
+    """Seconds by which the host's clock is ahead; affects the times in ``GET /info`` and in local events."""
 
 
 class World:
-    """Contents of one scenario."""
+    """All state of one simulation: the hosts, the swarm's objects, the clock and the injected network faults."""
 
     def __init__(self, clock: Callable[[], float] = time.time, seed: int = 1) -> None:
         self.now = clock
         self.schedule = Schedule()
         self.random = random.Random(seed)
         self.cluster: Obj | None = None
-        """``GET /swarm``; ``None`` without a swarm."""
+        """The response to ``GET /swarm``; ``None`` if there is no swarm."""
         self.unlock_key = "SWMKEY-1-simulated0simulated0simulated0simulated"
         """Unlock key of locked managers."""
         self.nodes: dict[str, Obj] = {}
@@ -76,34 +77,36 @@ class World:
         self.hosts: dict[str, FakeHost] = {}
         self.quorum = True
         self.event_rate = 0.0
-        """Events a second in a synthetic world."""
+        """Events per second in the synthetic scenario."""
         self.failing: Failing = []
         self.rendered: dict[tuple[str, str], bytes] = {}
-        """Cache of rows as bytes, by kind and ID; ``touch`` drops outdated ones."""
+        """Cache of JSON-encoded list rows by kind and ID; invalidated by ``touch``."""
         self.frozen_rows = False
-        """True if container rows may be cached too, which freezes their ages (for benchmarks)."""
+        """True if the entries of ``GET /containers/json`` are cached, for benchmarks. Their uptimes then stop
+        advancing.
+        """
         self.balancers: dict[tuple[str, str], str] = {}
         """Load balancer addresses by network ID and host name."""
         self._last_allocated: dict[str, int] = {}
         """Last address allocated on each swarm network; allocation continues after it."""
         self.sniffers: dict[str, list[Any]] = defaultdict(list)
-        """Active overlay sniffers by host name; see ``inside``."""
+        """Active ``backends.fake.inside.Sniffer`` objects, which count overlay packets, by host name."""
         self.network_faults: list[NetworkFault] = []
         """Active network faults; see the ``network_faults`` module."""
         self.index = 48_000
         self.changes = 0
-        """Number of ``touch`` calls; derived data is valid while it stays the same."""
+        """Number of changes to objects so far, as counted by ``touch``. Used to detect outdated caches."""
         self._last_nano = 0
         self._id_count = 0
 
     # -- time and identity ---------------------------------------------------------------------------------
 
     def stamp(self, ago: float = 0.0) -> str:
-        """Formats a time as Docker does, ``ago`` seconds before now."""
+        """Returns the RFC 3339 timestamp of the simulated time ``ago`` seconds before now."""
         return rfc3339.render(self.now() - ago)
 
     def new_id(self, seed: str) -> str:
-        """Returns an unused swarm ID, the same on every run."""
+        """Returns a new, deterministic swarm object ID."""
         self._id_count += 1
         return swarm_id(f"{seed}/{self._id_count}")
 
@@ -115,7 +118,7 @@ class World:
     # -- storing -------------------------------------------------------------------------------------------
 
     def touch(self, kind: str, key: str) -> None:
-        """Notes that an object was added, changed or removed."""
+        """Invalidates the cached data of an object that was added, changed or removed. ``key`` is its ID."""
         self.changes += 1
         self.rendered.pop((kind, key), None)
         if kind == "task":
@@ -132,7 +135,7 @@ class World:
         self.touch(kind, obj["ID"])
 
     def table(self, kind: str) -> dict[str, Obj]:
-        """Returns the swarm objects of a kind: ``node service task config secret``."""
+        """Returns the swarm objects of a kind: ``node``, ``service``, ``task``, ``config`` or ``secret``."""
         table: dict[str, Obj] = getattr(self, f"{kind}s")
         return table
 
@@ -229,11 +232,11 @@ class World:
         }
 
     def emit(self, host: FakeHost, type_: str, action: str, key: str, **attributes: str) -> None:
-        """Emits an event on one engine."""
+        """Emits a local-scope Docker event on the engine of ``host``. ``key`` is the ID of the affected object."""
         host.bus.publish(_stamped(host, self._event(type_, action, key, attributes, "local")))
 
     def emit_container(self, host: FakeHost, container: Obj, action: str, **more: str) -> None:
-        """Adds a container event, with image, name and labels as the engine adds them."""
+        """Emits a container event with the image, name and labels, as the engine does."""
         host.bus.publish(
             _stamped(
                 host, self._event("container", action, container["Id"], _event_attributes(container) | more, "local")
@@ -242,11 +245,11 @@ class World:
         self.touch("container", container["Id"])
 
     def emit_swarm(self, type_: str, action: str, key: str, attributes: Mapping[str, str]) -> None:
-        """Adds an event of the swarm, which every manager's engine reports."""
+        """Emits a swarm event on every manager's engine."""
         self._emit_to_managers(self._event(type_, action, key, attributes, "swarm"))
 
     def emit_past(self, type_: str, action: str, key: str, ago: float, attributes: Mapping[str, str]) -> None:
-        """Adds an event of the swarm from ``ago`` seconds before now; call in order of time."""
+        """Adds a swarm event dated ``ago`` seconds ago. Calls must be in chronological order."""
         self._emit_to_managers(self._event(type_, action, key, attributes, "swarm", ago))
 
     def emit_past_container(
@@ -268,7 +271,7 @@ class World:
 
 
 def _stamped(host: FakeHost, event: Obj) -> Obj:
-    """Stamps an event by the clock of its engine."""
+    """Returns the event with its timestamp shifted by the host's clock offset."""
     nano = event["timeNano"] + int(host.ahead * 1e9)
     return event | {"time": nano // 1_000_000_000, "timeNano": nano} if host.ahead else event
 
@@ -282,7 +285,7 @@ def _event_attributes(container: Obj) -> dict[str, str]:
 
 
 def swarm_name(kind: str, obj: Obj) -> str:
-    """Returns the name by which the API finds a swarm object."""
+    """Returns a node's hostname, a task's ID, or the spec name of any other swarm object."""
     if kind == "node":
         return str(obj["Description"]["Hostname"])
     if kind == "task":
@@ -291,7 +294,7 @@ def swarm_name(kind: str, obj: Obj) -> str:
 
 
 def pick(table: Mapping[str, Obj], ref: str, name: Callable[[Obj], str]) -> Obj | None:
-    """Finds an object by ID, then by name, then by unique ID prefix."""
+    """Returns the object in ``table`` whose ID, name or unique ID prefix is ``ref``, tried in that order."""
     if ref in table:
         return table[ref]
     for obj in table.values():

@@ -1,1 +1,1 @@
-"""Derives network faults from a swarm's collected state. Pure functions, shared by trace and doctor."""
+"""Detects network faults in the state collected from a swarm's nodes, for the ``trace`` and ``doctor`` commands."""

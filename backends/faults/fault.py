@@ -9,7 +9,7 @@ from backends.redaction import redacted_text
 
 
 class FaultCause(StrEnum):
-    """Cause IDs as scripts see them, ordered by layer rather than by severity."""
+    """Causes of network faults, as named in machine-readable output. They are grouped by network layer."""
 
     # names
     NAME_NOT_FOUND = "name-not-found"
@@ -70,33 +70,33 @@ class FaultCause(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FaultLocation:
-    """Location of a fault, by name: a node, or both ends of a path."""
+    """Where a fault is: on ``node``, or on the network path from ``source`` to ``target``. All fields are names."""
 
     node: str = ""
     source: str = ""
     target: str = ""
 
     def record(self) -> dict[str, str]:
-        """Returns the location for JSON output."""
+        """Returns the location as a dict for JSON output."""
         return {"node": self.node, "from": self.source, "to": self.target}
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkFault:
-    """What is wrong, the evidence for it, and the fix."""
+    """A diagnosed network problem, with the evidence for it and a command that fixes it."""
 
     cause: FaultCause
     message: str
     where: FaultLocation = FaultLocation()
     fix: str = ""
-    """Command to copy; empty if no command fixes it."""
+    """Shell command that fixes the fault; empty if there is none."""
     fix_on: str = ""
-    """Name of the node to run it on; empty for a manager."""
+    """Name of the node on which to run ``fix``; empty for a manager."""
     evidence: tuple[str, ...] = ()
     networks: frozenset[str] = frozenset()
     """IDs of the affected networks; empty for all networks on the node."""
     address: str = ""
-    """Address of the affected container; empty for all."""
+    """Address of the affected container; empty if all containers are affected."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", redacted_text(self.message))
@@ -104,6 +104,6 @@ class NetworkFault:
 
     @property
     def location_text(self) -> str:
-        """Short location text: a node, or both ends of a path."""
+        """The fault's location for display: a node name, ``source → target``, or ``swarm`` if it has neither."""
         ends = filter(None, (self.where.source, self.where.target))
         return self.where.node or " → ".join(ends) or "swarm"

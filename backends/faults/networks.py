@@ -50,21 +50,18 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 reported.add(pair)
                 yield NetworkFault(
                     FaultCause.SUBNET_OVERLAP,
-                    (
-                        f"{network.name} has {text}, and so has {other.used_by}: "
-                        "its containers do not reach what is there."
-                    ),
+                    f"{network.name} ({text}) overlaps {other.used_by}: its containers cannot reach addresses there.",
                     FaultLocation(other.routes[0].node if other.routes else ""),
                     "",
                     "",
-                    (f"{other.subnet} overlaps {text}", "another --subnet for the network ends it"),
+                    (f"{other.subnet} overlaps {text}", "use a different --subnet for the network"),
                     frozenset({network.id}),
                 )
     yield from _duplicates(view)
 
 
 def _routes(view: NetworkState) -> list[SubnetRoute]:
-    """Returns the nodes' routes, except those of Docker's own bridges."""
+    """Returns the IP routes of all nodes, except routes through bridge interfaces such as ``docker0``."""
     routes = []
     for node_id, node in view.nodes.items():
         bridges = {one.name for one in node.interfaces if one.kind == "bridge"}
@@ -75,26 +72,29 @@ def _routes(view: NetworkState) -> list[SubnetRoute]:
 
 
 def _without_subnet(view: NetworkState, network: Network) -> NetworkFault:
-    """Returns the fault for an overlay that got no subnet; the engine gives no reason."""
+    """Returns the fault for an overlay network that Swarm allocated no subnet to.
+
+    Docker reports no reason, so the cause is inferred from whether the address pools still have a free subnet.
+    """
     available = free_subnets(used_subnets(view.snapshot), pools(view.snapshot, True))
     if available:
         return NetworkFault(
             FaultCause.SUBNET_OVERLAP,
-            f"{network.name} got no subnet, since the one asked for overlaps another network's: its tasks stay New.",
+            f"{network.name} has no subnet because the requested one overlaps another network: its tasks stay New.",
             FaultLocation(),
             command_line("docker network rm", network.name)
             + command_line("; docker network create -d overlay --subnet", str(available[0]), network.name),
             "",
-            ("its address plan is empty, though the swarm has free subnets",),
+            ("its IPAM config is empty, although the swarm has free subnets",),
             frozenset({network.id}),
         )
     return NetworkFault(
         FaultCause.NO_ADDRESSES,
-        f"{network.name} got no subnet: the swarm's address pools are used up, and its tasks stay New.",
+        f"{network.name} has no subnet: the swarm's address pools are exhausted, so its tasks stay New.",
         FaultLocation(),
         "docker network prune",
         "",
-        ("its address plan is empty",),
+        ("its IPAM config is empty",),
         frozenset({network.id}),
     )
 
@@ -117,15 +117,15 @@ def _duplicates(view: NetworkState) -> Iterator[NetworkFault]:
 
 
 def duplicate(network: Network, address: str, nodes: list[str]) -> NetworkFault:
-    """Returns the fault for an address with several owners."""
+    """Returns the fault for an IP address that several containers use. ``nodes`` has each container's node name."""
     node_names = listing(sorted(set(nodes)))
     return NetworkFault(
         FaultCause.DUPLICATE_ADDRESS,
-        f"{len(nodes)} containers on {node_names} have {address} in {network.name}: packets reach one of them by luck.",
+        f"{len(nodes)} containers on {node_names} share {address} in {network.name}: packets may reach any of them.",
         FaultLocation(nodes[0] if len(set(nodes)) == 1 else ""),
         "",
         "",
-        ("an address that was set by hand is not known to the swarm", "start the container anew that has it so"),
+        ("the swarm does not track manually set addresses", "restart the container with the static IP"),
         frozenset({network.id}),
         address,
     )

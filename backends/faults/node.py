@@ -15,7 +15,7 @@ from backends.state.wording import listing
 #: Kernel modules that swarm networking requires, and what needs each.
 _REQUIRED_MODULES = {
     "vxlan": "overlays between nodes need it",
-    "ip_vs": "virtual IPs and ports published through the mesh need it",
+    "ip_vs": "virtual IPs and ports published through the routing mesh need it",
 }
 #: Name that Docker gives the host end of a container's veth pair.
 _DOCKER_VETH = re.compile(r"veth[0-9a-f]{7}")
@@ -25,7 +25,7 @@ _RULE = re.compile(r"(?P<table>\S+) \[(?P<packets>\d+):\d+\] -A (?P<chain>\S+) (
 
 
 def faults(view: NetworkState) -> Iterator[NetworkFault]:
-    """Finds the faults of each node."""
+    """Finds faults local to a node, such as a hung engine, a missing kernel module or lost iptables rules."""
     for swarm_node in view.snapshot.nodes.values():
         if swarm_node.state == "down":
             why = f": {swarm_node.message}" if swarm_node.message else ""
@@ -38,7 +38,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         name = view.name(node_id)
         yield NetworkFault(
             FaultCause.ENGINE_HUNG,
-            f"The engine of {name} does not answer, and no name is found in its containers.",
+            f"The engine on {name} does not respond, so DNS fails in its containers.",
             FaultLocation(name),
             "systemctl restart docker",
             name,
@@ -50,7 +50,10 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         if not node.forwards:
             yield NetworkFault(
                 FaultCause.FORWARDING_OFF,
-                f"{name} forwards no packets: its containers do not reach the outside, nor does it reach their ports.",
+                (
+                    f"IP forwarding is off on {name}: "
+                    "its containers have no outside access and their ports are unreachable."
+                ),
                 FaultLocation(name),
                 "sysctl -w net.ipv4.ip_forward=1",
                 name,
@@ -66,16 +69,24 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 bridge, address = _bridge(node, link)
                 yield NetworkFault(
                     FaultCause.INTERFACE_TAKEN_OVER,
-                    f"{link.name} on {name} is plugged into no bridge: the container behind it{address} is cut off.",
+                    (
+                        f"{link.name} on {name} is not attached to a bridge: "
+                        f"the container behind it{address} is disconnected."
+                    ),
                     FaultLocation(name),
                     command_line("ip link set", link.name, "master", bridge) if bridge else "",
                     name,
-                    ("another program has taken it, such as NetworkManager: mark veth* unmanaged there",),
+                    ("another program, such as NetworkManager, took it over: mark veth* as unmanaged there",),
                 )
 
 
 def _bridge(node: responses.NodeNetState, detached: responses.NetInterface) -> tuple[str, str]:
-    """Returns the bridge that an interface belongs to, found by subnet, and the address behind the interface."""
+    """Finds the bridge that the veth interface ``detached`` should be attached to.
+
+    That is the bridge whose subnet contains the IP address of the container at the veth's other end. Returns the
+    bridge's name, and that address formatted for insertion into a sentence: ``", 172.18.0.3,"``. Both are empty if no
+    bridge matches.
+    """
     for _, address, peer in node.held:
         for link in node.interfaces:
             if (
@@ -93,16 +104,16 @@ def _modules(view: NetworkState) -> Iterator[NetworkFault]:
         if lacking:
             yield NetworkFault(
                 FaultCause.KERNEL_MODULE,
-                f"The kernel of {listing(sorted(lacking))} has no {module}: {needed_by}.",
+                f"The kernel on {listing(sorted(lacking))} lacks {module}: {needed_by}.",
                 FaultLocation(lacking[0] if len(lacking) == 1 else ""),
                 command_line("modprobe", module),
                 lacking[0] if len(lacking) == 1 else "each of them",
-                ("it is neither loaded nor among the modules of the running kernel",),
+                ("it is neither loaded nor available for the running kernel",),
             )
 
 
 def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
-    """Yields the table, packet count, chain and remainder of each rule."""
+    """Parses ``iptables-save -c`` lines, each prefixed with its table, into (table, packet count, chain, rule)."""
     for text in texts:
         match = _RULE.fullmatch(text)
         if match:
@@ -110,7 +121,7 @@ def rules(texts: Iterable[str]) -> Iterator[tuple[str, int, str, str]]:
 
 
 def delete_rule(table: str, chain: str, rule: str) -> str:
-    """Returns the command that deletes a rule.
+    """Returns the ``iptables -D`` command that deletes a firewall rule.
 
     The rule is requoted: with the quoting of ``iptables-save``, a shell would run a ``$(…)`` in a comment.
     """
@@ -121,9 +132,9 @@ def delete_rule(table: str, chain: str, rule: str) -> str:
 
 
 def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[str]:
-    """Returns commands that delete the rules blocking a port, such as ``7946 tcp`` or ``ESP``.
+    """Returns commands that delete the iptables rules in ``texts`` that block ``port``, e.g. ``7946 tcp`` or ``ESP``.
 
-    Only rules that have matched packets and that apply to ``source`` or to all senders count.
+    A rule is included only if it has matched packets and applies to the address ``source`` or to all senders.
     """
     number, _, protocol = port.partition(" ")
     commands = []
@@ -141,10 +152,11 @@ def unblock_commands(texts: Iterable[str], port: str, source: str = "") -> list[
 
 
 def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool = False) -> str:
-    """Returns the commands that let a sender's packets into a node with these rules.
+    """Returns a shell command line that lets packets from ``source`` to ``ports`` through a node's firewall.
 
-    Blocking rules are deleted. If there are none, but packets ``arrived`` or the INPUT policy is DROP, an ACCEPT rule
-    is added. Otherwise no command on the node helps.
+    ``texts`` are the node's iptables rules. The command is the first of these that applies. If rules block the packets,
+    it deletes those rules. If the packets ``arrived`` at the node or its INPUT policy is DROP, it adds ACCEPT rules. In
+    all other cases it is empty, because the packets are lost elsewhere.
     """
     texts = tuple(texts)
     deletions = dict.fromkeys(line for port in ports for line in unblock_commands(texts, port, source))
@@ -159,7 +171,7 @@ def allow_command(texts: Iterable[str], source: str, *ports: str, arrived: bool 
 
 
 def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Finds firewalls that lack the jumps to Docker's chains."""
+    """Yields a fault if a node's iptables rules no longer jump to Docker's chains, as after a firewall reload."""
     engine = view.snapshot.engines.get(node_id) or view.snapshot.engine
     if not node.rules or (engine is not None and engine.firewall.startswith("nftables")):
         return
@@ -168,10 +180,10 @@ def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) 
         return  # this engine does not manage iptables
     jumps = {(table, chain) for table, _, chain, rest in rules(node.rules) if "-j DOCKER" in rest}
     lacking = [
-        what
-        for what, present in (
-            ("nat PREROUTING does not lead to DOCKER", ("nat", "PREROUTING") in jumps),
-            ("filter FORWARD does not lead to docker's rules", ("filter", "FORWARD") in jumps),
+        description
+        for description, present in (
+            ("nat PREROUTING does not jump to DOCKER", ("nat", "PREROUTING") in jumps),
+            ("filter FORWARD does not jump to Docker's chains", ("filter", "FORWARD") in jumps),
         )
         if not present
     ]
@@ -179,11 +191,11 @@ def _lost_rules(view: NetworkState, node_id: str, node: responses.NodeNetState) 
         name = view.name(node_id)
         yield NetworkFault(
             FaultCause.DOCKER_RULES_LOST,
-            f"{name} has lost docker's rules in its packet filter: published ports and the way out are dead there.",
+            f"Docker's firewall rules are missing on {name}: published ports and outbound traffic fail there.",
             FaultLocation(name),
             "systemctl restart docker",
             name,
-            (*lacking, "a reload of the firewall does that"),
+            (*lacking, "a firewall reload can cause this"),
         )
 
 
@@ -192,7 +204,7 @@ def _publishes(view: NetworkState, node_id: str) -> bool:
 
 
 def _stale_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Finds DNAT rules that point to an address that is no longer in use."""
+    """Finds DNAT rules that forward a published port to an IP address that no container has any more."""
     local_addresses = {address for _, address, _ in node.held}
     local_addresses |= {address.partition("/")[0] for one in node.interfaces for address in one.addresses}
     bridges = [one for one in node.interfaces if one.kind == "bridge"]
@@ -205,11 +217,11 @@ def _stale_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
         name = view.name(node_id)
         yield NetworkFault(
             FaultCause.STALE_PORT_RULE,
-            f"{name} still sends port {to[1]} to {to[2]}, which no container has any more.",
+            f"{name} still forwards port {to[1]} to {to[2]}, which no longer belongs to any container.",
             FaultLocation(name),
             delete_rule(table, chain, rest),
             name,
-            (f"{packets} packets went there", command_line("iptables -t nat -S", chain)),
+            (f"{packets} packets matched the rule", command_line("iptables -t nat -S", chain)),
         )
 
 
@@ -223,7 +235,7 @@ def _within(address: str, subnet: str) -> bool:
 
 
 def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
-    """Finds processes that use a port the swarm needs."""
+    """Finds non-Docker processes and VXLAN interfaces on a node that use the overlay port or a published port."""
     name, swarm = view.name(node_id), view.snapshot.swarm
     data = swarm.data_path_port if swarm is not None else 4789
     published = {(port.port, port.protocol): port.name for port in relations(view.snapshot).ports if port.service_id}
@@ -231,12 +243,12 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
         if not listener.process or listener.process in _DOCKER_PROCESSES or listener.local.startswith("127."):
             continue
         if (listener.port, listener.protocol) == (data, "udp"):
-            message = f"{listener.process} on {name} has UDP {data}, which the swarm's overlays need."
+            message = f"{listener.process} on {name} uses UDP {data}, which the swarm's overlay networks need."
         elif (listener.port, listener.protocol) in published:
             publisher = published[listener.port, listener.protocol]
             message = (
-                f"{listener.process} on {name} has port {listener.port}, which {publisher} publishes: "
-                "one of them is not heard."
+                f"{listener.process} on {name} uses port {listener.port}, which {publisher} publishes: "
+                "only one of them gets traffic."
             )
         else:
             continue
@@ -251,7 +263,7 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
     for link in node.interfaces:
         # An interface that is down binds no port. Docker creates its own here and moves them milliseconds later.
         if link.kind == "vxlan" and link.port == data and link.up:
-            message = f"{link.name} on {name} uses UDP {data} too, the port of the swarm's overlays."
+            message = f"{link.name} on {name} also uses UDP {data}, the swarm's overlay port."
             yield NetworkFault(
                 FaultCause.PORT_CLASH,
                 message,

@@ -14,9 +14,9 @@ from backends.quoting import command_line
 
 #: Interface kinds of an overlay, and the effect when each is down.
 _PARTS = {
-    "vxlan": "its containers there reach no other node",
-    "bridge": "its containers there reach nobody",
-    "veth": "the container behind it reaches nobody",
+    "vxlan": "its containers there cannot reach other nodes",
+    "bridge": "its containers there have no connectivity",
+    "veth": "the container behind it has no connectivity",
 }
 
 
@@ -46,11 +46,11 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         if not _is_established(view, network, node_id):
             continue  # its peer entries are still propagating
         off = [_interface_fault(view, network, node_id, one) for one in overlay.interfaces if _is_down(one)]
-        settled = {"", *(address for _, address in view.settled(network))}
+        settled = {"", *(address for _, address in view.settled_tasks(network))}
         yield from (one for one in off if one.address in settled)  # other tasks may be about to start
         if any(not one.address for one in off):
             continue  # the kernel flushes the peer entries in that case
-        for task, address in view.settled(network):
+        for task, address in view.settled_tasks(network):
             if task.node_id != node_id and frozenset((node_id, task.node_id)) not in reported:
                 yield from stale_entries(view, network, node_id, task.node_id, address)
 
@@ -61,7 +61,7 @@ def _is_down(link: responses.NetInterface) -> bool:
 
 def _interface_fault(view: NetworkState, network: Network, node_id: str, link: responses.NetInterface) -> NetworkFault:
     """Returns the fault for an overlay interface that is down or not attached to a bridge."""
-    name, effect, state = view.name(node_id), _PARTS[link.kind], "plugged into no bridge" if link.up else "switched off"
+    name, effect, state = view.name(node_id), _PARTS[link.kind], "not attached to a bridge" if link.up else "down"
     held = view.nodes[node_id].held if node_id in view.nodes else ()
     return NetworkFault(
         FaultCause.INTERFACE_TAKEN_OVER if link.up else FaultCause.INTERFACE_DOWN,
@@ -76,24 +76,24 @@ def _interface_fault(view: NetworkState, network: Network, node_id: str, link: r
 
 
 def _is_established(view: NetworkState, network: Network, node_id: str) -> bool:
-    """Returns whether a node has been on a network long enough to know its peers."""
-    return network.ingress or any(task.node_id == node_id for task, _ in view.settled(network))
+    """Returns whether a node has been on an overlay network long enough to have learned of the other nodes on it."""
+    return network.ingress or any(task.node_id == node_id for task, _ in view.settled_tasks(network))
 
 
 def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Network) -> NetworkFault:
-    """Returns the fault for a node that does not list another as a peer."""
+    """Returns the fault for a node whose peer list for ``network`` lacks the node ``other_id``."""
     name, other, other_node = view.name(node_id), view.name(other_id), view.nodes.get(other_id)
     return NetworkFault(
         FaultCause.GOSSIP_BLOCKED,
-        f"{name} and {other} have lost each other: names and addresses of the one are not known to the other.",
+        f"{name} and {other} have lost gossip contact: service discovery between them does not work.",
         FaultLocation("", name, other),
         allow_command(
             other_node.rules if other_node is not None else (), view.address(node_id), "7946 tcp", "7946 udp"
         ),
         other,
         (
-            f"{other} is missing in the peers of {network.name} on {name}",
-            "gossip needs port 7946, TCP and UDP, both ways",
+            f"{other} is missing from the peers of {network.name} on {name}",
+            "gossip needs port 7946, TCP and UDP, in both directions",
         ),
     )
 
@@ -103,7 +103,7 @@ def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evid
     name, address, observed = view.name(node_id), view.address(node_id), view.seen_at(node_id)
     return NetworkFault(
         FaultCause.NODE_ADDRESS,
-        f"{name} has told the swarm the address {address}, at which {callers} cannot reach it.",
+        f"{name} advertises the address {address}, at which {callers} cannot reach it.",
         FaultLocation(name),
         command_line(
             "docker swarm leave; docker swarm join --advertise-addr", observed, "--token", "TOKEN", "MANAGER:2377"
@@ -114,7 +114,7 @@ def wrong_advertise_address(view: NetworkState, node_id: str, callers: str, evid
 
 
 def _in_overlay(network: Network, command: str) -> str:
-    """Makes a command run in the namespace of an overlay network."""
+    """Wraps a command so that it runs in the namespace of an overlay network."""
     return f"nsenter --net=$(ls /run/docker/netns/*-{quoting.quote(network.id[:10])}) " + command
 
 
@@ -128,7 +128,10 @@ def mac_address(view: NetworkState, network_id: str, node_id: str, address: str)
 def stale_entries(
     view: NetworkState, network: Network, node_id: str, other_id: str, address: str
 ) -> Iterator[NetworkFault]:
-    """Checks a node's neighbour and forwarding entries for a container on another node."""
+    """Yields a fault if a node's ARP or VXLAN forwarding entry for a remote container is missing or wrong.
+
+    The container has the IP ``address`` on ``network`` and runs on the node ``other_id``.
+    """
     overlay = view.overlays[node_id, network.id]
     name, other, other_address = view.name(node_id), view.name(other_id), view.address(other_id)
     file = f"/run/docker/netns/{network.id[:10]}"
@@ -137,7 +140,7 @@ def stale_entries(
     if actual_mac != expected_mac:
         yield NetworkFault(
             FaultCause.STALE_NEIGHBOUR,
-            f"{name} knows {'a wrong' if actual_mac else 'no'} hardware address for {address}, a container on {other}.",
+            f"{name} has {'the wrong' if actual_mac else 'no'} MAC address for {address}, a container on {other}.",
             FaultLocation(name, name, other),
             _in_overlay(
                 network,
@@ -155,7 +158,10 @@ def stale_entries(
         sent = overlay.forwarding.get(expected_mac)
         yield NetworkFault(
             FaultCause.STALE_FORWARDING,
-            f"{name} sends packets for {address} to {sent or 'nobody'}; that container is on {other}, {other_address}.",
+            (
+                f"{name} sends packets for {address} to {sent or 'no node'}; that container is on {other}, "
+                f"{other_address}."
+            ),
             FaultLocation(name, name, other),
             _in_overlay(
                 network,
@@ -164,7 +170,10 @@ def stale_entries(
                 ),
             ),
             name,
-            (f"the forwarding entry of {expected_mac} is {sent or 'missing'}", f"bridge fdb show dev vxlan0 in {file}"),
+            (
+                f"the forwarding entry for {expected_mac} is {sent or 'missing'}",
+                f"bridge fdb show dev vxlan0 in {file}",
+            ),
             frozenset({network.id}),
             address,
         )

@@ -18,7 +18,7 @@ from backends.state.relations import relations
 _Response = TypeVar("_Response")
 #: Seconds an engine on a responsive node has to inspect a network before it counts as hung.
 _ENGINE_TIMEOUT = 8.0
-#: The same for a node without a probe; its engine is then not reported as hung.
+#: The same timeout for a node on which the probe cannot run; its engine is then not reported as hung.
 _ENGINE_TIMEOUT_WITHOUT_PROBE = 4.0
 #: Seconds that a change may take to propagate to all nodes.
 SETTLE_TIME = 10.0
@@ -26,14 +26,17 @@ SETTLE_TIME = 10.0
 
 @dataclass(frozen=True, slots=True)
 class NetworkState:
-    """Collected network state. Unreadable parts are missing, and ``access`` gives the reason."""
+    """The network state collected from the nodes at one point in time, in which faults are then detected.
+
+    Nodes that could not be read are missing; ``access`` gives the reason.
+    """
 
     snapshot: Snapshot
     access: Mapping[str, NodeAccess] = field(default_factory=dict)
     """How each node was accessed, or why it could not be, by node ID."""
     nodes: Mapping[str, responses.NodeNetState] = field(default_factory=dict)
     hung: Mapping[str, str] = field(default_factory=dict)
-    """Reason by node ID, for engines that do not respond."""
+    """The error for each engine that does not respond, by node ID."""
     networks: Mapping[tuple[str, str], Network] = field(default_factory=dict)
     """Each node's local view of a network, by node ID and network ID."""
     overlays: Mapping[tuple[str, str], responses.Overlay] = field(default_factory=dict)
@@ -43,12 +46,12 @@ class NetworkState:
     """Collection time, by the engine's clock."""
 
     def name(self, node_id: str) -> str:
-        """Returns a node's unique name."""
+        """Returns a node's display name, which is unique even if several nodes have the same hostname."""
         names = relations(self.snapshot).node_names
         return names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
 
     def address(self, node_id: str) -> str:
-        """Returns a node's overlay address: the one of its addresses that other nodes list as a peer."""
+        """Returns the address that a node uses for overlay traffic, which is the one in other nodes' peer lists."""
         peer_addresses = {peer.address for network in self.networks.values() for peer in network.peers}
         node = self.nodes.get(node_id)
         own = [text.partition("/")[0] for one in node.interfaces for text in one.addresses] if node is not None else []
@@ -66,10 +69,10 @@ class NetworkState:
         address = node.address if node is not None else ""
         return address if address not in ("", "0.0.0.0", self.address(node_id)) else ""
 
-    def settled(self, network: Network) -> Iterator[tuple[Task, str]]:
-        """Yields the running tasks on a network with their addresses.
+    def settled_tasks(self, network: Network) -> Iterator[tuple[Task, str]]:
+        """Yields (task, IP address) for the tasks on a network that have run for longer than ``SETTLE_TIME``.
 
-        Tasks that have just started are skipped, since not every node knows them yet.
+        Newer tasks are skipped, because other nodes may not know their addresses yet.
         """
         for task in relations(self.snapshot).tasks_in(network.id):
             if task.state == "running" and task.desired_state == "running" and self.age(task) > SETTLE_TIME:
@@ -79,15 +82,18 @@ class NetworkState:
 
     @property
     def data_port(self) -> int:
-        """The UDP port of the swarm's overlays."""
+        """The UDP port for the swarm's VXLAN traffic; 4789 by default."""
         return (self.snapshot.swarm.data_path_port if self.snapshot.swarm is not None else 0) or 4789
 
-    def held(self, service_id: str, network_id: str = "") -> set[str]:
-        """Returns the addresses of a service's tasks on one network or all, including tasks that just stopped."""
+    def task_addresses(self, service_id: str, network_id: str = "") -> set[str]:
+        """Returns the addresses of a service's tasks, including recently stopped ones.
+
+        If ``network_id`` is given, returns only addresses on that network.
+        """
         return self._addresses(service_id, network_id, past=False)
 
-    def past(self, service_id: str) -> set[str]:
-        """Returns the addresses of a service's past tasks, as far as the swarm remembers them."""
+    def past_task_addresses(self, service_id: str) -> set[str]:
+        """Returns the addresses of a service's past tasks that are still in the task history."""
         return self._addresses(service_id, "", past=True)
 
     def _addresses(self, service_id: str, network_id: str, *, past: bool) -> set[str]:
@@ -112,9 +118,10 @@ async def read(
     containers: Iterable[tuple[str, str]] = (),
     env_terms: Collection[str] = (),
 ) -> NetworkState:
-    """Reads nodes by ID, each with its part of ``networks``, and containers by (node, ID).
+    """Collects the network state of ``nodes`` (node IDs), of ``networks`` on each node, and of ``containers``.
 
-    ``env_terms`` are searched for in the containers' environment. Sends no packets. Never raises ``BackendError``.
+    ``containers`` are (node ID, container ID) pairs. Their environment variables are included if the value contains one
+    of ``env_terms``. Sends no test packets and never raises ``BackendError``.
     """
     inside, snapshot = cluster.inside, cluster.snapshot
     access = {one.node_id: one for one in await inside.check_access(nodes)}
@@ -124,13 +131,13 @@ async def read(
     hung: dict[str, str] = {}
 
     async def inspect_network(node: str, network: Network) -> Value | None:
-        """Inspects a network on a node's engine, which knows only the networks it is on."""
+        """Inspects a network on a node's engine. An engine knows only the networks that its node is attached to."""
         try:
             async with asyncio.timeout(_ENGINE_TIMEOUT if node in probed else _ENGINE_TIMEOUT_WITHOUT_PROBE):
                 return await (await cluster.engine_at(node)).network(network.id)
         except (TimeoutError, TimedOut):
             if node in probed:
-                hung[node] = f"it did not answer within {_ENGINE_TIMEOUT:g} s"
+                hung[node] = f"no response within {_ENGINE_TIMEOUT:g} s"
         except ApiError:
             pass  # the node is not on that network
         except BackendError as error:
@@ -159,7 +166,7 @@ async def read(
 
 
 def balancer_of(network: Network) -> str:
-    """Returns the name of the network namespace that holds an overlay's load balancer."""
+    """Returns the name of the network namespace that contains an overlay's load balancer."""
     return "ingress_sbox" if network.ingress else f"lb_{network.id[:9]}"
 
 

@@ -22,13 +22,13 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         if not balancer.forwards:
             yield NetworkFault(
                 FaultCause.VIP_FORWARDING,
-                f"The load balancer of {network.name} on {name} forwards nothing: virtual addresses time out there.",
+                f"The load balancer of {network.name} on {name} does not forward: virtual IPs time out there.",
                 FaultLocation(name),
                 command_line(
                     "nsenter", f"--net=/run/docker/netns/{namespace}", "sysctl", "-w", "net.ipv4.ip_forward=1"
                 ),
                 name,
-                (f"net.ipv4.ip_forward is 0 in {namespace}", "the tasks' own addresses answer all the same"),
+                (f"net.ipv4.ip_forward is 0 in {namespace}", "the task IPs still respond"),
                 frozenset({network_id}),
             )
         for service in relations(view.snapshot).services_on(network):
@@ -38,35 +38,38 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
 def _of_service(view: NetworkState, node_id: str, network: Network, service: Service) -> Iterator[NetworkFault]:
     balancer, name = view.balancers[node_id, network.id], view.name(node_id)
     virtual = next((v.address.partition("/")[0] for v in service.virtual_ips if v.network_id == network.id), "")
-    running = {address for task, address in view.settled(network) if task.service_id == service.id}
+    running = {address for task, address in view.settled_tasks(network) if task.service_id == service.id}
     ports = [f"{port.published}/{port.protocol}" for port in service.ports if port.mode == "ingress"]
     for key in ports if network.ingress else [virtual]:
         if key not in balancer.marked and key not in balancer.targets:
             continue  # this node has no task on it
-        what = f"port {key}" if network.ingress else f"the virtual address {virtual}"
+        frontend = f"port {key}" if network.ingress else f"virtual IP {virtual}"
         targets = set(balancer.targets.get(key, ()))
         if running and not targets:
             yield NetworkFault(
                 FaultCause.VIP_WITHOUT_TASKS,
-                f"On {name} {what} of {service.name} leads to no task, though it runs.",
+                f"On {name}, {frontend} of {service.name} has no backends, although tasks are running.",
                 FaultLocation(name, "", service.name),
                 command_line("docker service update --force", service.name),
                 "",
-                (f"ipvsadm -L in {balancer_of(network)} lists no target",),
+                (f"ipvsadm -L in {balancer_of(network)} lists no backends",),
                 frozenset({network.id}),
             )
-        elif stale := targets - view.held(service.id, network.id):
-            yield stale_endpoint(service.name, sorted(stale), name, what, network.id)
+        elif stale := targets - view.task_addresses(service.id, network.id):
+            yield stale_endpoint(service.name, sorted(stale), name, frontend, network.id)
 
 
 def stale_endpoint(service: str, stale: list[str], node: str, what: str, network_id: str) -> NetworkFault:
-    """Returns the fault for addresses that are still in use as backends although no task has them."""
+    """Returns the fault for load balancer backends (``stale``) whose IP addresses no task has any more.
+
+    ``what`` names the affected frontend, such as ``port 80/tcp`` or ``virtual IP 10.0.1.2``.
+    """
     return NetworkFault(
         FaultCause.STALE_ENDPOINT,
-        f"On {node} {what} of {service} still leads to {listing(stale)}, which no task has any more.",
+        f"On {node}, {what} of {service} still points to {listing(stale)}, which no task uses any more.",
         FaultLocation(node, "", service),
         command_line("docker service update --force", service),
         "",
-        ("some requests are lost, the others are answered",),
+        ("some requests fail while others succeed",),
         frozenset({network_id}),
     )

@@ -1,6 +1,7 @@
-"""Copies between this machine and containers.
+"""Copies files between this machine and containers.
 
-Paths work as in ``docker cp``, but a copy is staged until it is complete and only ever replaces files.
+Paths work as in ``docker cp``. Unlike ``docker cp``, data is staged until the copy is complete, and an existing
+directory or symlink is never replaced.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ from backends.model import Container
 
 
 def _means_contents(path: str) -> bool:
-    """``dir/.`` means the directory's contents."""
+    """Returns whether a path refers to a directory's contents, as ``dir/.`` does."""
     return posixpath.basename(path.rstrip("/")) == "."
 
 
 def _means_folder(path: str) -> bool:
-    """``link/`` and ``link/.`` mean the directory that the link points to."""
+    """Returns whether a path ends in ``/`` or ``/.`` and must therefore be a directory, or a symlink to one."""
     return path.endswith("/") or _means_contents(path)
 
 
@@ -55,18 +56,18 @@ async def copy_out(
     *,
     follow_link: bool = False,
 ) -> Path:
-    """Copies a file or directory to this machine, into ``target`` if that is a directory.
+    """Copies a file or directory from a container to this machine, into ``target`` if that is a directory.
 
     Returns the destination path. Raises ``BackendError``.
     """
     files = await ContainerFiles.open(cluster, container)
     path, entry = await files.find(source, follow=follow_link or _means_folder(source))
     if entry is None:
-        raise NotFound(f"There is no {source} in the container.", status=404)
+        raise NotFound(f"{source} does not exist in the container.", status=404)
     if _means_folder(source) and not entry.is_folder:
-        raise NotFound(f"{source} is not a folder in the container.", status=404)
+        raise NotFound(f"{source} is not a directory in the container.", status=404)
     if entry.is_special:
-        raise BackendError(f"{source} is {SPECIAL}, which is not copied.")
+        raise BackendError(f"{source} is {SPECIAL}, which cannot be copied.")
     progress.total = 0 if entry.is_folder else entry.size
     name = posixpath.basename(posixpath.normpath(source))
     contents = _means_contents(source) or not name  # the root has no name, however it is spelled
@@ -77,9 +78,9 @@ async def copy_out(
         await _download(files, path, destination, progress, confirm, merge=contents and destination.is_dir())
     except OSError as error:
         raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
-    if not files.is_hidden(path):
-        hidden = (point for point in files.mounts if files.is_hidden(point) and is_below(point, path))
-        progress.skipped += [f"{point} is kept in memory, and is copied only by its own path" for point in hidden]
+    if not files.is_runtime_mount(path):
+        hidden = (point for point in files.mounts if files.is_runtime_mount(point) and is_below(point, path))
+        progress.skipped += [f"{point} is kept in memory and must be copied separately" for point in hidden]
     return destination
 
 
@@ -92,7 +93,10 @@ def _overwrite_of(file: Path, mode: int) -> Overwrite:
 async def _download(
     files: ContainerFiles, path: str, destination: Path, progress: CopyProgress, confirm: Confirm, *, merge: bool
 ) -> None:
-    """Downloads a copy. A merge is confirmed after the transfer, when the files it replaces are known."""
+    """Downloads a file or directory from a container to ``destination``, through a staging directory.
+
+    With ``merge``, ``confirm`` is called after the transfer, once it is known which files would be replaced.
+    """
     copy = StagedCopy(destination, progress, merge=merge)
     try:
         replaced = await files.read(path, copy.unpack)
@@ -123,22 +127,22 @@ async def copy_in(
     except OSError as error:
         raise BackendError(f"Nothing was copied: {local_failure(error)}", original=str(error)) from error
     if not items or items[0].kind == SPECIAL:
-        raise BackendError(f"{source} is {SPECIAL}, which is not copied.")
+        raise BackendError(f"{source} is {SPECIAL}, which cannot be copied.")
     is_folder = items[0].kind == FOLDER
     if _means_folder(source) and not is_folder:
-        raise NotFound(f"{source} is not a folder on this machine.", status=404)
+        raise NotFound(f"{source} is not a directory on this machine.", status=404)
     progress.total = sum(item.header.size for item in items)
 
     files = await ContainerFiles.open(cluster, container, writing=True)
     path = await files.resolve(target)
-    if files.is_hidden(path):
+    if files.is_runtime_mount(path):
         check_writable(files, posixpath.join(path, name) if path in files.mounts or _means_folder(target) else path)
     into = kind_at(await files.stat(path)) == FOLDER
     merge = into and (_means_contents(source) or not name)
     if into and not merge:
         path = posixpath.join(path, name)
     elif not into and not is_folder and _means_folder(target):
-        raise NotFound(f"There is no folder {target} in the container.", status=404)
+        raise NotFound(f"There is no directory {target} in the container.", status=404)
     # docker cp keeps the numeric owner of the source, although its manual says that root gets the files.
     if archive and files.user:
         uid, gid = await _ids_of(files, files.user)
@@ -149,14 +153,14 @@ async def copy_in(
 
 
 def _scan_source(source: str, follow_link: bool, progress: CopyProgress) -> tuple[str, list[Item]]:
-    """Returns the name that a copy gets in a folder, and its entries."""
+    """Returns the base name of the local path ``source``, and the files and directories to copy from it."""
     path = os.path.abspath(source)
     real = os.path.realpath(path, strict=True) if follow_link or _means_folder(source) else path
     return os.path.basename(path), scan(real, progress)
 
 
 async def _ids_of(files: ContainerFiles, spec: str) -> tuple[int, int]:
-    """Looks up ``USER[:GROUP]`` in the container."""
+    """Resolves ``USER[:GROUP]`` to a UID and GID in the container."""
 
     async def ids(database: str, name: str) -> list[int]:
         try:

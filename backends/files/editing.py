@@ -21,7 +21,7 @@ MAX_EDIT_SIZE = 8 * 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class FileContent:
-    """File in a container as it was read."""
+    """The content and metadata of a container's file at the time it was read."""
 
     path: str
     """The real path, with symlinks resolved."""
@@ -30,7 +30,7 @@ class FileContent:
 
     @property
     def is_complete(self) -> bool:
-        """False if the data is truncated."""
+        """False if ``data`` holds only the start of the file, because of the size limit."""
         return len(self.data) == self.entry.size
 
     @property
@@ -42,7 +42,7 @@ class FileChanged(Conflict):
     """The file was modified since it was read. ``current`` is its new content."""
 
     def __init__(self, current: FileContent) -> None:
-        super().__init__(f"{current.path} was changed meanwhile.", status=409)
+        super().__init__(f"{current.path} was modified since it was read.", status=409)
         self.current = current
 
 
@@ -54,7 +54,7 @@ async def read_content(
 
 
 async def read_for_editing(cluster: Cluster, container: Container, path: str) -> FileContent:
-    """Reads a file, failing early if it cannot be written back. Raises ``BackendError``."""
+    """Reads a container's file. Raises ``BackendError`` if it is on a mount that cannot be written to."""
     files = await ContainerFiles.open(cluster, container, writing=True)
     content = await read_file(files, path)
     check_writable(files, content.path)
@@ -62,7 +62,7 @@ async def read_for_editing(cluster: Cluster, container: Container, path: str) ->
 
 
 async def read_file(files: ContainerFiles, path: str, max_bytes: int = MAX_EDIT_SIZE) -> FileContent:
-    """Like ``read_content``, within another operation."""
+    """Like ``read_content``, but uses an existing ``ContainerFiles``."""
     path, info = await files.find(path)
     if info is None or info.is_folder:
         raise NotFound(f"There is no file {path} in the container.", status=404)
@@ -76,9 +76,10 @@ async def read_file(files: ContainerFiles, path: str, max_bytes: int = MAX_EDIT_
 async def write_content(
     cluster: Cluster, container: Container, old: FileContent, data: bytes, confirm: Confirm = refuse_risk
 ) -> str:
-    """Writes a file back with its owner and mode, and returns a warning if there is one.
+    """Replaces the contents of the container's file ``old.path`` with ``data``, keeping its owner and mode.
 
-    Raises ``FileChanged`` if it no longer matches ``old``, and ``BackendError``.
+    Returns a warning for the user, or an empty string. Raises ``FileChanged`` if the file was modified since ``old``
+    was read, and ``BackendError`` for other failures.
     """
     files = await ContainerFiles.open(cluster, container, writing=True)
 

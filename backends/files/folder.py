@@ -1,4 +1,4 @@
-"""Lists a container's directories with its own ``find`` and ``stat``, or else from tar headers."""
+"""Lists directories in a container using the container's ``find`` and ``stat``, with tar headers as a fallback."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.errors import BackendError, NotFound
 from backends.files.access import ContainerFiles
 from backends.model import Container
 
-#: Six numbers and names, then the path, which may contain any character.
+#: Format for ``stat -c``: mode, size, UID, owner, GID, mtime. The path is last, since it may contain any character.
 _FORMAT = "%f %s %u %U %g %Y %n"
 #: Limits in bytes and seconds for reading a tar stream, which contains all files recursively.
 _MAX_BYTES, _TIMEOUT = 512 * 1024 * 1024, 8.0
@@ -24,17 +24,17 @@ _MAX_BYTES, _TIMEOUT = 512 * 1024 * 1024, 8.0
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """File or folder in a container."""
+    """A file or directory in a container."""
 
     name: str
     mode: int
-    """Type and permissions, as in ``os.stat``."""
+    """File type and permission bits, as in ``st_mode``."""
     size: int = 0
     uid: int = 0
     owner: str = ""
     gid: int = 0
     changed: float = 0.0
-    """Seconds since the epoch."""
+    """Modification time in seconds since the epoch."""
 
     @property
     def is_folder(self) -> bool:
@@ -51,7 +51,7 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class Folder:
-    """The contents of a directory. ``partial`` is true if it could not be read completely within the limits."""
+    """The entries of a directory in a container. ``partial`` is true if a size or time limit cut the listing short."""
 
     path: str
     entries: tuple[Entry, ...]
@@ -59,17 +59,17 @@ class Folder:
 
 
 async def list_folder(cluster: Cluster, container: Container, path: str) -> Folder:
-    """Lists a directory. Raises ``NotFound`` if it does not exist, and other engine errors."""
+    """Lists a directory in a container. Raises ``NotFound`` if there is no such directory, or ``BackendError``."""
     files = await ContainerFiles.open(cluster, container)
     path, info = await files.find(path)
     if info is None or not info.is_folder:
-        what = "There is no folder" if info is None else "There is a file, and no folder,"
+        what = "There is no directory" if info is None else "There is a file, not a directory, at"
         raise NotFound(f"{what} {path} in the container.", status=404)
     return await entries_in(files, path)
 
 
 async def entries_in(files: ContainerFiles, path: str) -> Folder:
-    """Lists the folder at a resolved path. Raises ``BackendError``."""
+    """Lists the directory at a resolved path. Raises ``BackendError``."""
     with contextlib.suppress(BackendError):
         base = f"{path.rstrip('/')}/./"
         command = ("find", base, "-mindepth", "1", "-maxdepth", "1", "-exec", "stat", "-c", _FORMAT, "{}", "+")
@@ -80,7 +80,7 @@ async def entries_in(files: ContainerFiles, path: str) -> Folder:
 
 
 def read_rows(text: str, base: str) -> tuple[Entry, ...]:
-    """Parses the output of ``stat`` for the entries of the directory ``base``. Pure."""
+    """Parses the output of ``stat`` for the entries of the directory ``base``."""
     entries: list[Entry] = []
     for row in text.removesuffix("\n").split("\n"):
         parts = row.split(" ", 6)
@@ -96,7 +96,7 @@ def read_rows(text: str, base: str) -> tuple[Entry, ...]:
 
 
 def read_headers(stream: BinaryIO, path: str) -> Folder:
-    """Reads a directory's entries from its tar stream, up to the size and time limits."""
+    """Lists a directory from the headers in its tar stream. Stops early at ``_MAX_BYTES`` or ``_TIMEOUT``."""
     entries: dict[str, Entry] = {}
     end = time.monotonic() + _TIMEOUT
     with tarfile.open(fileobj=stream, mode="r|", bufsize=1024 * 1024) as tar:
@@ -114,7 +114,6 @@ _TYPES = {tarfile.DIRTYPE: stat.S_IFDIR, tarfile.SYMTYPE: stat.S_IFLNK, tarfile.
 
 
 def entry_of(member: tarfile.TarInfo, name: str) -> Entry:
-    """Returns the entry of a tar header."""
     kind = _TYPES.get(member.type, stat.S_IFREG if member.isfile() or member.islnk() else stat.S_IFCHR)
     owner = member.uname or str(member.uid)
     return Entry(name, kind | member.mode, member.size, member.uid, owner, member.gid, float(member.mtime))

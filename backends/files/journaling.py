@@ -1,4 +1,4 @@
-"""Journals writes to a container's files."""
+"""Records file uploads and edits in containers in the journal, dnet-tui's log of changes."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ _T = TypeVar("_T")
 
 
 def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
-    """Returns the docker command that copies a file into a container, with ``-H`` if it is on another node.
+    """Returns the docker command that copies a file into a container, with ``-H`` if the container is on another node.
 
-    Edited content has no local file, so its ``source`` is ``-``.
+    ``source`` is ``-`` for edited content, which has no local file.
     """
     snapshot = changer.cluster.snapshot
     node = snapshot.nodes.get(container.node_id)
@@ -34,9 +34,10 @@ def copy_line(changer: Changer, container: Container, source: str, target: str, 
 
 
 async def journaled(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:
-    """Runs ``work`` and journals it before and after.
+    """Awaits ``work``, which changes a container's files, and records its start and result in the change journal.
 
-    Raises ``ReadOnly``, ``OSError`` if the journal cannot be written, and whatever ``work`` raises.
+    ``line`` is the equivalent docker command. Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the
+    journal cannot be written. Exceptions from ``work`` propagate.
     """
     swarm, engine = cluster_ids(changer.cluster.snapshot)
     started = changer.now()
@@ -44,7 +45,7 @@ async def journaled(changer: Changer, container: Container, line: str, work: Cor
         *(started, changer.context, line, Ending.SENT.value),
         id=uuid4().hex[:12],
         what=f"container {container.name or container.id[:12]}",
-        lost="What was there before is not kept.",
+        lost="The previous contents are not kept.",
         swarm=swarm,
         engine=engine,
         node=container.node_id,

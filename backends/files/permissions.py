@@ -1,4 +1,4 @@
-"""Describes how a copy changes the owner and mode of the files that it replaces. Pure."""
+"""Pure functions that describe how a copy changes the owner and mode of the files it replaces."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ class Permissions(NamedTuple):
 
 
 def describe_changes(files: Iterable[tuple[str, Permissions | None, Permissions]], done: bool) -> str:
-    """Takes (path, old file, new file); files with the same change share a sentence. Empty where nothing changes."""
+    """Returns a message about how a copy changes the owner and mode of files; empty if nothing changes.
+
+    ``files`` yields (path, old permissions, new permissions). ``done`` selects "now has" instead of "will have".
+    """
     groups: dict[str, list[str]] = {}
     for path, old, new in files:
         if change := _change(old, new):
@@ -30,7 +33,7 @@ def describe_changes(files: Iterable[tuple[str, Permissions | None, Permissions]
         f"{listing(paths, 3)} {_verb(len(paths), done)} {change}." for change, paths in [*groups.items()][:_MAX_GROUPS]
     ]
     if rest := sum(map(len, [*groups.values()][_MAX_GROUPS:])):
-        messages.append(f"{plural(rest, 'more file')} {_verb(rest, done)} another owner or mode.")
+        messages.append(f"{plural(rest, 'more file')} {_verb(rest, done)} a different owner or mode.")
     return " ".join(messages)
 
 

@@ -1,6 +1,6 @@
-"""Packs local files into tar streams for a container, and unpacks streams from one.
+"""Packs local files into tar streams for upload to a container, and unpacks downloaded tar streams.
 
-No stream, however it is crafted, can write outside the target.
+Even a malicious stream cannot write outside the destination path.
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ BLOCK = 1024 * 1024
 PART = ".dnet-part"
 #: Maximum directory depth in an archive, and maximum length of a symlink chain.
 _MAX_DEPTH, _MAX_LINKS = 200, 40
-FILE, FOLDER, LINK, SPECIAL = "a file", "a folder", "a link", "a device, pipe or socket"
+FILE, FOLDER, LINK, SPECIAL = "a file", "a directory", "a link", "a device, pipe or socket"
 
 
 @dataclass(slots=True)
 class CopyProgress:
-    """The progress of a copy in bytes, updated by its thread."""
+    """Progress of a copy in bytes, updated by the thread that does the copying."""
 
     done: int = 0
     total: int = 0
-    """0 if unknown."""
+    """Total size in bytes; 0 if unknown."""
     skipped: list[str] = field(default_factory=list)
     """The skipped entries, each with its reason."""
     warning: str = ""
@@ -44,7 +44,7 @@ class CopyProgress:
 
 
 class CountingReader:
-    """Adds the bytes that are read to a ``CopyProgress``."""
+    """Stream wrapper that adds the number of bytes read to a ``CopyProgress``."""
 
     def __init__(self, source: BinaryIO, progress: CopyProgress) -> None:
         self._source, self._progress = source, progress
@@ -56,18 +56,21 @@ class CountingReader:
 
 
 def kind_of(mode: int) -> str:
-    """Returns the kind of an ``st_mode``."""
+    """Returns the file type of an ``st_mode`` as a phrase for messages, such as ``a directory``."""
     return {stat.S_IFREG: FILE, stat.S_IFDIR: FOLDER, stat.S_IFLNK: LINK}.get(stat.S_IFMT(mode), SPECIAL)
 
 
 def not_replaced(path: object, old: str, new: str) -> Conflict:
-    """Returns the error for an existing entry that blocks a copy. Only a file is ever replaced, and only by a file."""
-    hint = "Give another name, or remove it first."
+    """Returns the error for a copy whose destination ``path`` exists and must not be replaced.
+
+    ``old`` and ``new`` are the existing and the incoming file type. Only a regular file may replace a regular file.
+    """
+    hint = "Use another name, or remove it first."
     if old == new == FOLDER:
-        hint = "SOURCE/. as the source copies its contents into that folder."
+        hint = "Use SOURCE/. as the source to copy its contents into that directory."
     elif (old, new) == (FILE, LINK):
-        hint = "-L copies what the link points to."
-    return Conflict(f"{path} is there already: {old}, which is not replaced by {new}.", status=409, hint=hint)
+        hint = "Use -L to copy the link's target."
+    return Conflict(f"{path} already exists: {old} cannot be replaced by {new}.", status=409, hint=hint)
 
 
 # Packing
@@ -75,12 +78,12 @@ def not_replaced(path: object, old: str, new: str) -> Conflict:
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """One entry of what is copied into a container."""
+    """A file system entry to copy into a container."""
 
     name: str
-    """Path below the copied folder; empty for the copied file or folder itself."""
+    """Path relative to the copied directory; empty for the copied file or directory itself."""
     header: tarfile.TarInfo
-    """Type, mode, owner and time. A hard link has the ``name`` of another item as its ``linkname``."""
+    """File type, mode, owner and modification time. For a hard link, ``linkname`` is another item's ``name``."""
     content: str | bytes = b""
     """Path of the local file, or the data itself."""
 
@@ -98,12 +101,11 @@ class Item:
         )
 
     def open(self) -> BinaryIO:
-        """Opens the data of a file."""
         return BytesIO(self.content) if isinstance(self.content, bytes) else open(self.content, "rb")
 
 
 def scan(source: str, progress: CopyProgress) -> list[Item]:
-    """Lists a file or folder, parents first; links are not followed. Raises ``OSError``."""
+    """Lists a file or directory tree, parents first, without following symlinks. Raises ``OSError``."""
     items: list[Item] = []
     pending = [("", source)]
     with tarfile.open(fileobj=BytesIO(), mode="w") as tar:
@@ -122,7 +124,7 @@ def scan(source: str, progress: CopyProgress) -> list[Item]:
 
 
 def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], progress: CopyProgress) -> None:
-    """Writes headers as a tar stream, those of files with the data of their item."""
+    """Writes ``entries`` as a tar stream. Each file's header is followed by the content of its item."""
     with tarfile.open(fileobj=out, mode="w|", bufsize=BLOCK, format=tarfile.PAX_FORMAT, encoding="utf-8") as tar:
         tar.copybufsize = BLOCK  # type: ignore[attr-defined]
         for header, item in entries:
@@ -139,7 +141,10 @@ def pack(out: BinaryIO, entries: Iterable[tuple[tarfile.TarInfo, Item | None]], 
 
 
 def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
-    """Runs ``consume`` on the header and data of the file in the tar stream of ``path``. Raises ``BackendError``."""
+    """Returns ``consume(header, data)`` for the single file in ``stream``, the tar stream of ``path``.
+
+    Raises ``BackendError`` if ``path`` is not a regular file.
+    """
     with tarfile.open(fileobj=stream, mode="r|") as tar:
         member = tar.next()
         data = tar.extractfile(member) if member is not None and member.isreg() else None
@@ -149,10 +154,10 @@ def read_member(stream: BinaryIO, path: str, consume: Callable[[tarfile.TarInfo,
 
 
 def destination_for(name: str, target: str, *, is_folder: bool, contents: bool = False) -> Path:
-    """Returns the destination of a copy: inside ``target`` if that is a directory, or ``target`` itself for
-    ``contents``.
+    """Returns the local destination path of a copy.
 
-    Follows ``target`` if it is a symlink. Raises ``Conflict``, ``NotFound`` and ``OSError``.
+    If ``target`` is a directory, the path is ``target/name``, unless ``contents`` is set. Otherwise it is ``target``.
+    Follows ``target`` if it is a symlink. Raises ``Conflict``, ``NotFound`` or ``OSError``.
     """
     destination = _follow(Path(target))
     if destination.is_dir():
@@ -160,11 +165,11 @@ def destination_for(name: str, target: str, *, is_folder: bool, contents: bool =
             return destination
         destination /= name
     elif not is_folder and target.endswith(("/", "/.")):
-        raise NotFound(f"There is no folder {target} on this machine.", status=404)
+        raise NotFound(f"There is no directory {target} on this machine.", status=404)
     if not destination.parent.is_dir():
-        raise NotFound(f"There is no folder {destination.parent} on this machine.", status=404)
+        raise NotFound(f"There is no directory {destination.parent} on this machine.", status=404)
     old, new = _kind_at(destination), FOLDER if is_folder else FILE
-    if old in (FOLDER, SPECIAL) or (old and is_folder):  # the rest is known once it is unpacked
+    if old in (FOLDER, SPECIAL) or (old and is_folder):  # other conflicts show only after unpacking
         raise not_replaced(destination, old, new)
     return destination
 
@@ -172,17 +177,19 @@ def destination_for(name: str, target: str, *, is_folder: bool, contents: bool =
 def _follow(path: Path) -> Path:
     current = path
     for _ in range(_MAX_LINKS):
-        # /dev/stdout leads to the file that the shell has opened, which is not to be replaced either.
+        # /dev/stdout is a symlink to the file that the shell has opened, which must not be replaced.
         if os.path.realpath(current.parent).endswith("/fd") and os.path.realpath(current.parent).startswith(
             ("/proc/", "/dev/")
         ):
             raise Conflict(
-                f"{path} is a stream, not a file.", status=409, hint="dnet-tui exec NAME -- cat PATH prints one."
+                f"{path} is a stream, not a file.",
+                status=409,
+                hint="To print a file, use dnet-tui exec NAME -- cat PATH.",
             )
         if not current.is_symlink():
             return current
         current = current.parent / os.readlink(current)
-    raise BackendError(f"{path} is a loop of links.")
+    raise BackendError(f"{path} is a symlink loop.")
 
 
 def permissions_of(path: Path) -> Permissions:
@@ -199,7 +206,10 @@ def _kind_at(path: Path) -> str:
 
 
 class _StrictHeader(tarfile.TarInfo):
-    """A header that requires the end-of-archive marker. ``tarfile`` treats any broken header as the end."""
+    """A ``TarInfo`` that raises on a truncated or corrupt header.
+
+    By default, ``tarfile`` silently treats such a header as the end of the archive.
+    """
 
     @classmethod
     def fromtarfile(cls, archive: tarfile.TarFile) -> Self:
@@ -212,8 +222,11 @@ class _StrictHeader(tarfile.TarInfo):
 
 
 class StagedCopy:
-    """A copy of one file or folder as ``target``, or with ``merge`` into that folder. Nothing there changes before
-    ``commit``; ``discard`` must follow in any case."""
+    """Unpacks a download into a local staging directory, then moves it to ``target``.
+
+    With ``merge``, the contents are merged into the directory ``target``. The target is not modified before ``commit``.
+    Callers must always call ``discard`` afterwards.
+    """
 
     def __init__(self, target: Path, progress: CopyProgress, *, merge: bool = False) -> None:
         self._target, self._progress, self._merge = target, progress, merge
@@ -226,9 +239,9 @@ class StagedCopy:
         return Path(self._stage, "part")
 
     def unpack(self, stream: BinaryIO) -> tuple[str, ...]:
-        """Stages a tar stream, replacing any earlier attempt. Returns the files that ``commit`` will replace.
+        """Extracts a tar stream into a new staging directory. Returns the local files that ``commit`` will replace.
 
-        Raises ``BackendError``, ``OSError`` and ``TarError``.
+        Raises ``BackendError``, ``OSError`` or ``TarError``.
         """
         self.discard()
         self._progress.done = 0
@@ -240,21 +253,21 @@ class StagedCopy:
         with tarfile.open(fileobj=stream, mode="r|", bufsize=BLOCK, tarinfo=_StrictHeader) as tar:
             self._folders, self._skipped = _unpack(tar, self._part, self._progress)
         while stream.read(BLOCK):
-            pass  # the sender may yet report a failure
+            pass  # read to the end, where the sender may still report a failure
         if not os.path.lexists(self._part):
-            raise BackendError("There is nothing in it that can be copied.")
+            raise BackendError("The source contains nothing that can be copied.")
         return tuple(str(path) for _, path in _moves(self._part, self._target, merge=self._merge) if path.exists())
 
     def permission_changes(self, *, done: bool = False) -> str:
-        """Describes which replaced files get a different owner or mode."""
+        """Returns a message listing the replaced files whose owner or mode changes."""
         moves = _moves(self._part, self._target, merge=self._merge)
         files = [(str(path), permissions_of(path), permissions_of(part)) for part, path in moves if path.exists()]
         return describe_changes(files, done)
 
     def commit(self) -> None:
-        """Moves the copy into place, after rechecking the target, which may have changed during a prompt.
+        """Moves the staged copy to the target. Raises ``BackendError`` or ``OSError``.
 
-        Raises ``BackendError`` and ``OSError``.
+        The target is checked again first, since it may have changed while the user was being prompted.
         """
         moves = _moves(self._part, self._target, merge=self._merge)
         for part in (part for part, path in moves if path.exists()):
@@ -272,13 +285,16 @@ class StagedCopy:
                 _set_metadata(path, modes[path])
 
     def discard(self) -> None:
-        """Removes the staging folder."""
+        """Removes the staging directory."""
         if self._stage:
             shutil.rmtree(self._stage, ignore_errors=True)
 
 
 def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[dict[Path, tarfile.TarInfo], list[str]]:
-    """Returns the directories and the skipped entries."""
+    """Extracts ``tar`` to the staging path ``part``.
+
+    Returns the tar header of each extracted directory, and a message for each skipped entry.
+    """
     folders: dict[Path, tarfile.TarInfo] = {}
     links: dict[Path, str] = {}
     skipped: list[str] = []
@@ -288,7 +304,7 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
             continue  # the staging folder itself: the target is inside the source, through a bind mount
         path = _inside(part, member.name)
         if path is None:
-            skipped.append(f"{member.name} leads out of the folder")
+            skipped.append(f"{member.name} points outside the directory")
             continue
         path.parent.mkdir(parents=True, exist_ok=True)
         original = _inside(part, member.linkname) if member.islnk() else None
@@ -306,7 +322,7 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
                 shutil.copyfileobj(CountingReader(cast(BinaryIO, tar.extractfile(member)), progress), file, BLOCK)
             _set_metadata(path, member)
         else:
-            skipped.append(f"{member.name} is no file, folder or link")
+            skipped.append(f"{member.name} is not a file, directory or link")
     # Links come last, when all their parents are real folders: nothing is ever written through one.
     for path, linkname in links.items():
         if os.path.lexists(path):
@@ -317,10 +333,13 @@ def _unpack(tar: tarfile.TarFile, part: Path, progress: CopyProgress) -> tuple[d
 
 
 def _inside(part: Path, name: str) -> Path | None:
-    """Returns a member's destination; ``None`` if its name escapes ``part``. Its first component is the copied root."""
+    """Returns the path to extract the tar member ``name`` to, or ``None`` if it would be outside ``part``.
+
+    ``part`` replaces the first component of ``name``.
+    """
     components = name.split("/")
     if len(components) > _MAX_DEPTH:
-        raise BackendError(f"Nothing was copied: folders are nested more than {_MAX_DEPTH} deep.")
+        raise BackendError(f"Nothing was copied: directories are nested more than {_MAX_DEPTH} deep.")
     return None if ".." in components or "\0" in name else part.joinpath(*components[1:])
 
 
@@ -331,7 +350,10 @@ def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:
 
 
 def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
-    """Lists the renames that put a staged copy in place. Raises ``BackendError`` if one of them is not allowed."""
+    """Returns the (source, destination) renames that commit a staged copy.
+
+    Raises ``BackendError`` if any rename is not allowed.
+    """
     old, new = _kind_at(target), _kind_at(part)
     if merge and old == new == FOLDER:
         return [move for child in sorted(part.iterdir()) for move in _moves(child, target / child.name, merge=True)]
@@ -340,7 +362,9 @@ def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
     if old and not old == new == FILE:
         raise not_replaced(target, old, new)
     if target.parent.stat().st_dev != part.parent.stat().st_dev:
-        raise BackendError(f"Nothing was copied: {target.parent} is another file system.", hint="Copy it by itself.")
+        raise BackendError(
+            f"Nothing was copied: {target.parent} is on another file system.", hint="Copy it separately."
+        )
     if not os.access(target.parent, os.W_OK | os.X_OK):
         raise BackendError(f"Nothing was copied: {target.parent}: Permission denied.")
     return [(part, target)]

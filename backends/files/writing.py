@@ -1,8 +1,11 @@
-"""Writes into a container without putting its existing files at risk.
+"""Writes files into a container without risking damage to existing files.
 
-All data first goes into a uniquely named staging directory on the destination's file system. The image's ``mv`` then
-puts it in place. If that is impossible (the container is stopped, has no ``mv``, or its root has no capabilities; or
-directories are merged), the engine does it: unpacking a hard link replaces a file without using extra space.
+All data is first uploaded to a uniquely named staging directory on the destination's file system, and then moved to the
+destination with the image's ``mv``.
+
+``mv`` cannot be used if the container is stopped, the image lacks it, root has no capabilities, or directories are
+being merged. In those cases the engine extracts hard links to the staged files, which replaces the old files without
+using extra space.
 """
 
 from __future__ import annotations
@@ -56,21 +59,21 @@ class Overwrite:
 
     paths: tuple[str, ...]
     risk: str = ""
-    """Why some files cannot be staged, and the consequences; empty if all can."""
+    """A warning about bind-mounted files, which must be overwritten in place; empty if there are none."""
     permissions: str = ""
     """Describes the files that get a different owner or mode, if any."""
     local: bool = False
-    """The files are on this machine, not in the container."""
+    """True if the files are on this machine rather than in the container."""
 
     def messages(self, container: str) -> tuple[str, ...]:
-        """Describes what is lost, for the confirmation prompt."""
+        """Returns the warnings for the prompt that confirms the overwrite. ``container`` is the container's name."""
         where = "on this machine" if self.local else f"in {container}"
         loss = f"This overwrites {listing(self.paths)} {where}; the old contents are not kept."
         return tuple(filter(None, (loss, self.permissions, self.risk)))
 
 
 class Declined(BackendError):
-    """An overwrite was not confirmed; nothing was written."""
+    """Raised if an overwrite was not confirmed; nothing was written."""
 
 
 #: Called before every overwrite; raises ``Declined`` to prevent it.
@@ -78,22 +81,22 @@ Confirm = Callable[[Overwrite], Awaitable[None]]
 
 
 async def refuse_risk(overwrite: Overwrite) -> None:
-    """The ``Confirm`` for non-interactive callers."""
+    """Default ``Confirm`` callback: allows an overwrite, unless bind-mounted files would be written in place."""
     if overwrite.risk:
         raise Declined(overwrite.risk)
 
 
 def kind_at(entry: PathStat | None) -> str:
-    """Returns the kind of what is at a path; empty for nothing."""
+    """Returns the file type of ``entry`` as a phrase such as ``a directory``; empty if ``entry`` is ``None``."""
     if entry is None:
         return ""
     return LINK if entry.target else FOLDER if entry.is_folder else SPECIAL if entry.is_special else FILE
 
 
 def check_writable(files: ContainerFiles, path: str) -> None:
-    """Raises ``BackendError`` if the mounts show that a resolved path cannot be written."""
-    if files.is_hidden(path):
-        raise files.hidden_error(path, writing=True)
+    """Raises ``BackendError`` if the resolved ``path`` is on a mount that cannot be written to."""
+    if files.is_runtime_mount(path):
+        raise files.runtime_mount_error(path, writing=True)
     if files.mount_of(path).read_only:
         raise _read_only(files, files.mount_of(path).destination)
 
@@ -107,9 +110,10 @@ async def put(
     *,
     merge: bool = False,
 ) -> None:
-    """Writes a file or directory at a resolved path, or with ``merge`` into that directory.
+    """Uploads ``items``, a file or a directory tree, to ``path`` in a container. Symlinks in ``path`` must be resolved.
 
-    Raises ``BackendError``. Its message, and that of a ``CancelledError``, describes anything changed or left behind.
+    With ``merge``, the items are merged into the existing directory. Raises ``BackendError``. On failure or
+    cancellation, the exception's message describes any files that were changed or left behind.
     """
     await _Upload(files, path, items, progress, confirm, merge).run()
 
@@ -129,13 +133,13 @@ class _Upload:
         self._base = path if merge else posixpath.dirname(path)
         self._stage_name = f".{posixpath.basename(path)[:50]}.{secrets.token_hex(6)}{PART}"
         self._paths: list[str] = []
-        """What is staged, in the order of the items."""
+        """Destination paths of the staged items, in item order."""
         self._replaced: dict[str, Entry | None] = {}
-        """The old files; ``None`` where owner and mode could not be read."""
+        """Files to be replaced, by path; ``None`` if the owner and mode could not be read."""
         self._mounted: list[str] = []
         self._stages: set[str] = set()
         self._state = ""
-        """Describes the permanent changes so far, for the error message if the upload stops now."""
+        """Description of the permanent changes made so far; added to the error message if the upload is interrupted."""
         self._spool: tempfile.TemporaryDirectory[str] | None = None
 
     async def run(self) -> None:
@@ -188,7 +192,10 @@ class _Upload:
         return describe_changes(files, done)
 
     async def _read_entry(self, path: str) -> Entry | None:
-        """Reads the tar header of a file: the engine's stat has no owner."""
+        """Returns the owner and mode of a container's file, or ``None`` if it cannot be read.
+
+        Uses the file's tar header, because the engine's stat response omits the owner.
+        """
         try:
             return await self._files.read(
                 path, lambda stream: read_member(stream, path, lambda member, _: entry_of(member, member.name))
@@ -200,18 +207,18 @@ class _Upload:
         return posixpath.join(self._path, name) if name else self._path
 
     async def _compare(self) -> None:
-        """Classifies the items by what exists at their destination.
+        """Checks what exists at each item's destination, and records which files are new, replaced or bind-mounted.
 
-        Raises ``Conflict`` for what must not be replaced.
+        Raises ``Conflict`` if an existing entry must not be replaced.
         """
         files = self._files
         sizes = Counter(posixpath.dirname(path) for path in self._items)
-        # The folders that exist, each with its entries where it was listed.
+        # The directories that exist in the container, each with its entries if it has been listed.
         folders: dict[str, dict[str, Entry] | None] = {posixpath.dirname(self._path): None}
         for path, item in self._items.items():
             folder, name = posixpath.split(path)
-            if files.is_hidden(path):
-                raise files.hidden_error(path, writing=True)
+            if files.is_runtime_mount(path):
+                raise files.runtime_mount_error(path, writing=True)
             entry = None
             if folder not in folders:
                 old = ""
@@ -242,7 +249,10 @@ class _Upload:
     # Staging
 
     async def _spool_sources(self) -> None:
-        """Copies the sources aside before a write in place: through a bind mount, any of them may be a target."""
+        """Copies the local source files to a temporary directory before they are written in place.
+
+        Through a bind mount, a source and its destination could be the same file.
+        """
         if self._spool is not None:
             return
         self._spool = tempfile.TemporaryDirectory(suffix=PART, ignore_cleanup_errors=True)
@@ -254,14 +264,21 @@ class _Upload:
                 self._items[path] = replace(item, content=spooled)
 
     def _stage_of(self, path: str) -> str:
-        """Neither a rename nor a hard link crosses a mount, so each has a staging folder."""
+        """Returns the staging directory in the container for the destination ``path``.
+
+        Each mount has its own, because renames and hard links cannot cross mounts.
+        """
         return posixpath.join(max(self._base, self._files.mount_of(path).destination, key=len), self._stage_name)
 
     def _staged(self, path: str) -> str:
         return posixpath.join(self._stage_of(path), "new", posixpath.relpath(path, self._base))
 
     def _header(self, path: str, name: str, link_to: str = "") -> tarfile.TarInfo:
-        """The header of the item for ``path`` under another name; with ``link_to`` as a hard link."""
+        """Returns the tar header for uploading a file under the container path ``name``.
+
+        ``path`` is the file's final path in the container, which may differ from ``name``. If ``link_to`` is given, the
+        header describes a hard link to ``link_to``.
+        """
         header = copy.copy(self._items[path].header)
         header.name = posixpath.relpath(name, self._base)
         if link_to:
@@ -300,10 +317,13 @@ class _Upload:
         if folders:
             await self._send((*((header, None) for header in folders), *self._with_data(self._staged)))
 
-    # Putting it in place
+    # Moving the staged files into place
 
     async def _commit(self) -> bool:
-        """Puts what is staged in place. ``False``, and nothing has changed, on a file system without hard links."""
+        """Moves the staged files to their destinations, with ``mv`` or else with hard links.
+
+        Returns ``False``, having changed nothing, if hard links are needed and the file system does not support them.
+        """
         if not self._stages or (not self._merge and await self._rename()):
             return True
         paths = self._paths
@@ -318,11 +338,13 @@ class _Upload:
             raise
         before, stages = self._state, self._stages
         if self._replaced:
-            self._stages = set()  # from here on they may hold the only complete files
-            kept = listing([f"{stage}/new" for stage in sorted(stages)])
-            self._state = f"{before} Old files may be replaced or missing; the complete copy is kept in {kept}.".strip()
+            self._stages = set()  # not cleaned up from here on: they may hold the only complete files
+            staged_dirs = listing([f"{stage}/new" for stage in sorted(stages)])
+            self._state = (
+                f"{before} Old files may be replaced or missing; the complete copy is kept in {staged_dirs}.".strip()
+            )
         else:
-            self._state = f"{before} A part of it may be in {self._path}.".strip()
+            self._state = f"{before} A partial copy may be in {self._path}.".strip()
         links = {path: self._staged(path) for path in regular}
         for retries in (2, 1, 0):
             try:
@@ -339,10 +361,13 @@ class _Upload:
         return True
 
     async def _rename(self) -> bool:
-        """Tries the image's ``mv``: a running program then sees the old file or the new one, and never none."""
+        """Tries to move the staged copy into place with the container's ``mv``, and returns whether that worked.
+
+        ``mv`` is atomic: a running program sees either the old file or the new one.
+        """
         files, path, staged = self._files, self._path, self._staged(self._path)
         kind = self._items[path].kind
-        self._state = f"It is unknown whether {path} is the old one or the complete copy."
+        self._state = f"It is unknown whether {path} is the old version or the complete copy."
         try:
             code, _, errors = await files.run("mv", "-fT" if kind == FOLDER else "-f", staged, path)
         except ApiError:
@@ -351,20 +376,21 @@ class _Upload:
             return True
         self._state = ""
         if code == 1 and "no such file" in errors.lower() and await files.stat(staged) is not None:
-            raise BackendError(f"The container has mounted something over {self._base}, which the engine cannot reach.")
+            raise BackendError(f"A mount made inside the container hides {self._base}; the engine cannot access it.")
         if (old := kind_at(await files.stat(path))) and not old == kind == FILE:
             raise not_replaced(path, old, kind)
         return False
 
     async def _write_directly(self) -> None:
-        """The last resort, and what ``docker cp`` always does."""
+        """Writes the files without staging, as ``docker cp`` does. Used as a last resort."""
         await self._clean_up()
         if (task := asyncio.current_task()) is not None and task.cancelling():
-            raise asyncio.CancelledError  # it was deferred for a step that has changed nothing
+            raise asyncio.CancelledError  # the cancellation was deferred during _commit, which changed nothing
         self._progress.done = 0
         if self._replaced:
             risk = (
-                "This file system has no hard links, so they are written in place: a failure or cancel destroys them."
+                "This file system has no hard links, so they are written in place: "
+                "a failure or cancellation destroys them."
             )
             await self._confirm(Overwrite(tuple(self._replaced), risk, self._permissions(done=False)))
             await self._spool_sources()
@@ -386,7 +412,7 @@ class _Upload:
         with contextlib.suppress(BackendError, TimeoutError, asyncio.CancelledError):
             await run_to_completion(remove_all())
         return (
-            f"A staging folder may be left in the container: {listing(sorted(self._stages))}." if self._stages else ""
+            f"A staging directory may remain in the container: {listing(sorted(self._stages))}." if self._stages else ""
         )
 
     async def _remove(self, stage: str) -> bool:
@@ -408,12 +434,15 @@ class _Upload:
 
 
 class _Damaged(BackendError):
-    """A write in place failed; the text says what became of the old contents."""
+    """Raised if an in-place write fails. The message describes what happened to the old contents."""
 
 
 @dataclass(frozen=True, slots=True)
 class _InPlace:
-    """A file that is itself a mount point. It cannot be replaced, only written to by a program in the container."""
+    """Overwrites a container's file that is itself a mount point, such as a bind-mounted config file.
+
+    Such a file cannot be replaced by a rename, so it is written with ``dd`` in the container.
+    """
 
     files: ContainerFiles
     path: str
@@ -421,7 +450,10 @@ class _InPlace:
 
     @classmethod
     async def open(cls, files: ContainerFiles, path: str) -> _InPlace:
-        """Finds a user who may write it: root without capabilities may not write the files of others."""
+        """Returns a writer for ``path`` that runs as a container user who may write to it. Raises ``BackendError``.
+
+        Root cannot always be used: without capabilities, it cannot write to other users' files.
+        """
         owner = await files.read(path, lambda stream: read_member(stream, path, lambda member, _: member.uid))
         for user in dict.fromkeys(("0", str(owner), files.user or "0")):
             code, _, errors = await files.run("dd", "if=/dev/null", f"of={path}", "conv=notrunc", user=user)
@@ -429,12 +461,12 @@ class _InPlace:
                 return cls(files, path, user)
         reason = errors if code < 126 else "the image has no dd" if files.running else "the container is not running"
         raise BackendError(
-            f"{path} is mounted by itself, and cannot be written: {reason}. Nothing was copied.",
-            hint="A config, or the file on the node, changes it.",
+            f"{path} is a single-file mount and cannot be written: {reason}. Nothing was copied.",
+            hint="Change the config, or the file on the node, instead.",
         )
 
     async def write(self, item: Item, progress: CopyProgress) -> None:
-        """Saves the old contents on this machine, writes the new ones, and restores the old ones after a failure."""
+        """Backs up the old contents locally, then writes the new contents. Restores the backup on failure."""
         with tempfile.NamedTemporaryFile(prefix=f"{posixpath.basename(self.path)[:50]}.", delete=False) as old:
             keep = False
             try:
@@ -447,7 +479,7 @@ class _InPlace:
                     try:
                         intact = await asyncio.shield(writing)
                     except (BackendError, OSError, asyncio.CancelledError) as error:
-                        source.seek(0, os.SEEK_END)  # ends the input: the old contents must not race with its rest
+                        source.seek(0, os.SEEK_END)  # end the input, so that the restore does not race with this write
                         with contextlib.suppress(BackendError, OSError, asyncio.CancelledError):
                             await asyncio.gather(writing, return_exceptions=True)
                             old.seek(0)
@@ -457,7 +489,7 @@ class _InPlace:
                             raise asyncio.CancelledError(outcome) from error
                         raise _Damaged(f"{error} {outcome}") from error
                 if not intact:  # restoring would destroy the other writer's data
-                    raise _Damaged(f"Something else has written the file at the same time. {outcome}")
+                    raise _Damaged(f"Another process wrote to the file at the same time. {outcome}")
                 keep = False
             finally:
                 if not keep:
@@ -467,11 +499,11 @@ class _InPlace:
         return await self.files.read(self.path, lambda tar: read_member(tar, self.path, lambda _, data: consume(data)))
 
     async def _overwrite(self, source: BinaryIO, progress: CopyProgress) -> bool:
-        """Returns whether the file reads back as it was sent."""
+        """Overwrites the container's file with ``source``, and returns whether the data reads back unchanged."""
         counted = cast(BinaryIO, CountingReader(source, progress))
         code, _, errors = await self.files.run("dd", f"of={self.path}", "bs=65536", user=self.user, stdin=counted)
         if code:
-            reason = errors.splitlines()[0] if errors else f"dd ended with exit code {code}"
+            reason = errors.splitlines()[0] if errors else f"dd exited with code {code}"
             raise BackendError(f"Writing in place failed: {reason}.")
         source.seek(0)
         return await self._read(_digest) == await asyncio.to_thread(_digest, source)
@@ -485,7 +517,7 @@ def _digest(source: IO[bytes]) -> bytes:
 
 
 async def run_to_completion(work: Coroutine[None, None, _T]) -> _T:
-    """Runs a short step to completion despite one cancellation. A second cancellation stops it."""
+    """Awaits ``work`` and lets it finish even if the caller is cancelled once. A second cancellation stops it."""
     task = asyncio.ensure_future(work)
     try:
         return await asyncio.shield(task)
@@ -500,22 +532,22 @@ def local_failure(error: OSError) -> str:
 
 def _read_only(files: ContainerFiles, folder: str) -> ApiError:
     volumes = [path for path, mount in files.mounts.items() if mount.type == "volume" and not mount.read_only]
-    hint = f"Its volumes take files: {listing(volumes)}." if volumes else "It has no volume that takes files."
+    hint = f"Writable volumes: {listing(volumes)}." if volumes else "It has no writable volume."
     return ApiError(f"{folder} is read-only in this container.", status=403, hint=hint)
 
 
 def _explain_error(files: ContainerFiles, folder: str, error: ApiError) -> ApiError:
-    """Rewords a write error and suggests an alternative."""
+    """Converts the engine's error for an upload to ``folder`` into a clearer one, such as "file system is full"."""
     text, status = error.original.lower(), error.status
     if "read-only" in text or "read only" in text:
         explained = _read_only(files, folder)
     elif "no space left" in text or "quota exceeded" in text:
-        explained = ApiError(f"The disk below {folder} is full.", status=status)
+        explained = ApiError(f"The file system of {folder} is full.", status=status)
     elif "resource busy" in text:
-        hint = "A config or secret is changed by a new version of it."
-        explained = ApiError("The target is mounted by itself, and cannot be replaced.", status=status, hint=hint)
+        hint = "To change a config or secret, create a new version of it."
+        explained = ApiError("The target is a single-file mount and cannot be replaced.", status=status, hint=hint)
     elif isinstance(error, NotFound) and "could not find the file" in text:
-        explained = NotFound(f"There is no folder {folder} in the container.", status=404)
+        explained = NotFound(f"There is no directory {folder} in the container.", status=404)
     else:
         explained = ApiError(f"{str(error).rstrip('.')}.", status=status, hint=error.hint)
     explained.original = error.original

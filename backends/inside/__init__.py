@@ -1,1 +1,1 @@
-"""Inspects the network namespaces of nodes and containers through a probe that runs on each node."""
+"""Inspects the network namespaces of nodes and containers with the probe, a Python script run on each node."""

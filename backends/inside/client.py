@@ -1,4 +1,4 @@
-"""Client for a program on a remote machine: requests and responses, one JSON object per line."""
+"""Client for a remote program that exchanges requests and responses as JSON lines."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ class _Envelope(msgspec.Struct, frozen=True):
     more: bool = False
     problem: str = ""
     hello: int | None = None
-    """UID that the program runs as."""
+    """UID that the remote program runs as; present only in its first message."""
     python: str = ""
-    """Python version; empty if Python is missing."""
+    """Python version on the node; empty if Python is missing there."""
     sudo: bool = False
 
 
@@ -32,11 +32,14 @@ _decode_envelope = msgspec.json.Decoder(_Envelope).decode
 
 
 class RequestFailed(BackendError):
-    """The program could not carry out a request; the message is a short reason."""
+    """The program on the node could not carry out a request; the message is a short reason."""
 
 
 class NodeProgram:
-    """Sends requests to a program that runs on ``name``."""
+    """Exchanges JSON requests and responses with a dnet-tui script, such as the network probe, on a remote node.
+
+    ``name`` is the node's name, for error messages.
+    """
 
     def __init__(self, session: ExecSession, name: str) -> None:
         self._session, self._name = session, name
@@ -54,22 +57,23 @@ class NodeProgram:
     async def request(
         self, kind: type[_Response], do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> _Response:
-        """Sends one request about namespace ``at`` and returns the response.
+        """Sends a request of type ``do`` to the remote program and returns the response, decoded as ``kind``.
 
-        Each of its tests may take ``limit`` seconds. Raises ``RequestFailed``, ``TimedOut`` or ``Disconnected``.
+        ``at`` is the network namespace to run the request in. ``limit`` is the timeout in seconds for each test in the
+        request. Raises ``RequestFailed``, ``TimedOut`` or ``Disconnected``.
         """
-        async with contextlib.aclosing(self.parts(do, at=at, limit=limit, **values)) as parts:
+        async with contextlib.aclosing(self.stream_request(do, at=at, limit=limit, **values)) as parts:
             async for line in parts:
                 last = line
         try:
             return msgspec.json.decode(last, type=kind, strict=False)
         except msgspec.DecodeError as error:
-            raise BadResponse(f"{self._name} sent what is not understood: {error}.") from error
+            raise BadResponse(f"{self._name} sent an invalid response: {error}.") from error
 
-    async def parts(
+    async def stream_request(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
     ) -> AsyncGenerator[bytes, None]:
-        """Yields response lines as they arrive, the final one last. Raises like ``request``."""
+        """Like ``request``, but yields each raw JSON line of a multi-part response as it arrives."""
         if self.ended:
             raise self._disconnected_error()
         self._number += 1
@@ -83,7 +87,7 @@ class NodeProgram:
                     async with asyncio.timeout(4 * limit + 6):
                         received = await lines.get()
                 except TimeoutError as error:
-                    raise TimedOut(f"{self._name} did not answer while its networks were looked at.") from error
+                    raise TimedOut(f"{self._name} did not respond while its networks were being inspected.") from error
                 if received is None:
                     raise self._disconnected_error()
                 head, line = received
@@ -131,4 +135,4 @@ class NodeProgram:
 
     def _disconnected_error(self) -> Disconnected:
         output = self._last_output.decode("utf-8", "replace").strip().rstrip(".")[:200]
-        return Disconnected(f"Our program on {self._name} has ended{f': {output}' if output else ''}.")
+        return Disconnected(f"The dnet-tui program on {self._name} exited{f': {output}' if output else ''}.")

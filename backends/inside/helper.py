@@ -1,6 +1,7 @@
-"""Short-lived container for nodes where the user is not root but may use Docker. It runs the node's own binaries.
+"""Helper container: a short-lived privileged container that runs dnet-tui's network probe on a node.
 
-It is equivalent to root access, so none is started without the user's consent.
+It is used where the user may use Docker but is not root, and it runs the node's own binaries. It is equivalent to root
+access, so it is never started without the user's consent.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ CAPABILITIES = ("SYS_ADMIN", "SYS_PTRACE", "NET_ADMIN", "NET_RAW")
 
 
 def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
-    """Returns the docker command equivalent to a helper, for the CLI that ships with the given API version."""
-    # CLI 25 (API 1.44) brought the new spelling, and CLI 29 refuses the old one.
+    """Returns the docker command that would start a helper container, in the CLI syntax for ``api_version``."""
+    # Docker CLI 25 (API 1.44) introduced bind-recursive, and CLI 29 rejects the older bind-nonrecursive.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
     flat = "" if rootless else ",bind-nonrecursive" if old else ",bind-recursive=disabled"
     return command_line(
@@ -50,7 +51,7 @@ def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
 
 
 def _image() -> bytes:
-    """Returns a tar file system with only the directories that Docker needs."""
+    """Returns the helper image's root file system as a tar archive: empty directories and symlinks into the node."""
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w") as tar:
         for name in ("proc", "sys", "dev", "etc", "tmp", "run"):
@@ -65,9 +66,9 @@ def _image() -> bytes:
 
 
 async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
-    """Starts a helper that sees all processes and namespaces of its node, and exits with its connection.
+    """Runs ``command`` in a helper container with access to all processes and namespaces of the engine's node.
 
-    Pulls nothing. Raises ``BackendError``.
+    The container exits when the returned session is closed. Never pulls an image. Raises ``BackendError``.
     """
     host: dict[str, Json] = {
         "PidMode": "host",
@@ -80,8 +81,10 @@ async def start(engine: Engine, command: tuple[str, ...]) -> ExecSession:
 
 
 async def run_in_network(engine: Engine, image: str, network: str, request: ExecRequest) -> ExecSession:
-    """Runs a command in a container of its own in ``network``, as in ``docker run``. Pulls nothing. Raises
-    ``BackendError``."""
+    """Runs a command in a new container on ``network``, like ``docker run``.
+
+    Never pulls an image. Raises ``BackendError``.
+    """
     # When the connection drops, the engine does not stop a command with a TTY, but one without a TTY gets EOF. So
     # ``cat`` exits, the container stops, and the command stops with it.
     host: dict[str, Json] = {"NetworkMode": network, "CapAdd": ["NET_ADMIN", "NET_RAW"]}
@@ -98,9 +101,10 @@ async def run_in_network(engine: Engine, image: str, network: str, request: Exec
 async def _run(
     engine: Engine, image: str, command: tuple[str, ...], host: dict[str, Json]
 ) -> tuple[str, EngineSession]:
-    """Runs an auto-removed container that exits with its connection, and returns its ID and session.
+    """Runs an auto-removed container that exits when its connection closes; returns its ID and session.
 
-    ``IMAGE`` is created if missing and gets the node's binaries; other images must already exist.
+    If ``image`` is dnet-tui's helper image (``IMAGE``), it is created if missing and runs the node's binaries. Any
+    other image must already exist.
     """
     if image == IMAGE:
         mount: dict[str, Json] = {"Type": "bind", "ReadOnly": True}
@@ -146,9 +150,10 @@ async def _run(
 
 
 async def sweep(engine: Engine) -> None:
-    """Removes the image unless it is in use, and helpers that never ran. Never raises ``BackendError``.
+    """Removes helper containers that never started, and the helper image if it is unused.
 
-    Such helpers remain if dnet-tui is killed between create and start; the engine removes those that ran.
+    Such containers are left behind if dnet-tui is killed between create and start; the engine auto-removes those that
+    did start. Never raises ``BackendError``.
     """
     params = {"all": "1", "filters": f'{{"label":["{HELPER}"],"status":["created"]}}'}
     with contextlib.suppress(BackendError):

@@ -14,7 +14,7 @@ import msgspec
 from backends.errors import BackendError, Disconnected, PermissionRefused, TimedOut, Unsupported
 from backends.inside import helper, responses
 from backends.inside.client import NodeProgram
-from backends.inside.program import LINE, choose, command, source
+from backends.inside.program import LINE, command, launcher_line, source
 from backends.model import LinkState
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ _SNIFF_TIMEOUT = 5.0
 
 
 class PrivilegeMethod(StrEnum):
-    """How the probe gets root on a node."""
+    """How dnet-tui's network probe obtains root privileges on a node."""
 
     ROOT = "root"
     SUDO = "sudo"
@@ -39,31 +39,31 @@ class PrivilegeMethod(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NodeAccess:
-    """How a node was accessed, or why it could not be."""
+    """How the network probe got root on a node (``method``), or why it could not (``problem``)."""
 
     node_id: str
     method: PrivilegeMethod | None = None
     problem: str = ""
-    """Short reason."""
+    """Short reason why the network probe could not run as root on the node."""
     hint: str = ""
     needs_helper: bool = False
-    """True if a helper container would give access."""
+    """True if the network probe could run on the node in a privileged helper container."""
 
     @property
     def why(self) -> str:
-        """The reason followed by the hint, as full sentences."""
+        """``problem`` followed by ``hint``, as full sentences."""
         return f"{self.problem}. {self.hint}".strip()
 
 
 class NeedsHelper(PermissionRefused):
-    """The node can only be accessed through a helper container, which has not been allowed."""
+    """The probe can get root on the node only in a privileged helper container, which the user has not allowed."""
 
 
 class NodeProbePool:
-    """Manages one probe per node, started on first use.
+    """Manages the network probe process of each node, starting it on first use.
 
-    ``start`` runs a command on a node as the login user, or raises ``BackendError``. ``sudo`` returns whether ``sudo
-    -n`` may be used there.
+    ``start(node_id, command)`` runs a command on a node as the login user, or raises ``BackendError``.
+    ``sudo(node_id)`` returns whether ``sudo -n`` may be used on that node.
     """
 
     def __init__(
@@ -75,7 +75,10 @@ class NodeProbePool:
         self._programs: dict[str, asyncio.Task[tuple[NodeProgram, PrivilegeMethod]]] = {}
 
     async def probe(self, node_id: str) -> NodeProgram:
-        """Returns a node's probe. Raises ``NeedsHelper`` or another ``BackendError``."""
+        """Returns a client for a node's network probe, starting the probe if needed.
+
+        Raises ``NeedsHelper`` or another ``BackendError``.
+        """
         return (await self._get_or_connect(node_id))[0]
 
     async def request(self, node_id: str, kind: type[_Response], do: str, **values: Any) -> _Response | None:
@@ -93,7 +96,7 @@ class NodeProbePool:
         result = None
         try:
             async with asyncio.timeout(_SNIFF_TIMEOUT):
-                async for line in (await self.probe(node_id)).parts("hear", **values):
+                async for line in (await self.probe(node_id)).stream_request("sniff", **values):
                     started.set()
                     result = msgspec.json.decode(line, type=responses.SniffResult, strict=False)
         except (BackendError, TimeoutError):
@@ -103,9 +106,9 @@ class NodeProbePool:
         return result
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-        """Starts the probes and reports how each node was accessed.
+        """Starts the network probe on each node, and returns how it got root there or why it could not.
 
-        Starts helpers only if they are allowed. Never raises ``BackendError``.
+        Starts privileged helper containers only if the user has allowed them. Never raises ``BackendError``.
         """
 
         async def check(node_id: str) -> NodeAccess:
@@ -130,7 +133,10 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Connects to a node and checks that it responds: the probe of a disconnected node still looks alive."""
+        """Starts a node's probe, or checks that a running one still responds. Returns how the probe got root.
+
+        The check is needed because a probe's session stays open for a while after its node disconnects.
+        """
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)
         if was_running:
@@ -140,7 +146,7 @@ class NodeProbePool:
             except TimeoutError as error:
                 self._programs.pop(node_id, None)
                 await program.close()
-                raise TimedOut(f"it did not answer within {_PING_TIMEOUT:g} s") from error
+                raise TimedOut(f"no response within {_PING_TIMEOUT:g} s") from error
         return method
 
     async def _get_or_connect(self, node_id: str) -> tuple[NodeProgram, PrivilegeMethod]:
@@ -155,7 +161,7 @@ class NodeProbePool:
             program = await self._start_probe(await self._start(node_id, command()), name, sudo=sudo)
             if program is not None:
                 return program, PrivilegeMethod.SUDO if (await program.hello).sudo else PrivilegeMethod.ROOT
-            why = "the login there is not root's"
+            why = "the login user is not root"
         except Unsupported:
             raise
         except BackendError as error:
@@ -165,7 +171,9 @@ class NodeProbePool:
             why = str(error).rstrip(".")
         engine = await self._cluster.engine_at(node_id)
         if not self.helpers:
-            raise NeedsHelper(f"{name}: {why}.", hint="A helper container would see it, which amounts to root there.")
+            raise NeedsHelper(
+                f"{name}: {why}.", hint="A helper container can inspect it, but is equivalent to root access."
+            )
         program = await self._start_probe(await helper.start(engine, ("sh", "-c", LINE)), name, sudo=False)
         assert program is not None  # the helper runs as root
         return program, PrivilegeMethod.HELPER
@@ -178,13 +186,11 @@ class NodeProbePool:
         program = NodeProgram(session, name)
         try:
             async with asyncio.timeout(_START_TIMEOUT):
-                await session.write(choose(sudo=sudo) + source())
+                await session.write(launcher_line(sudo=sudo) + source())
                 hello = await program.hello
         except TimeoutError as error:
             await program.close()
-            raise Disconnected(
-                f"{name} did not start what looks into its networks within {_START_TIMEOUT:g} s."
-            ) from error
+            raise Disconnected(f"The network probe on {name} did not start within {_START_TIMEOUT:g} s.") from error
         except BaseException:
             with contextlib.suppress(BackendError):
                 await program.close()
@@ -193,5 +199,5 @@ class NodeProbePool:
             return program
         await program.close()
         if hello.hello == 0:
-            raise Unsupported(f"{name} has no Python 3, which looks into its networks.")
+            raise Unsupported(f"{name} has no Python 3, which the network probe needs.")
         return None

@@ -1,4 +1,4 @@
-"""The network probe as text: the modules of ``on_node``, packed so that any shell can start them."""
+"""The network probe's source code: the modules of ``on_node``, bundled so that any shell can start them."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ import zlib
 from importlib.resources import files
 
 #: Name shown in the node's process list.
-TITLE = "dnet-tui looks into networks"
+TITLE = "dnet-tui network probe"
 _PACKAGE = "backends.inside.on_node"
 #: Modules in dependency order.
-_MODULES = ("places", "netlink", "sending", "reading", "hearing", "capturing", "main")
+_MODULES = ("namespaces", "netlink", "sending", "reading", "sniffing", "capturing", "main")
 
 #: Loader that registers the modules on the node as if they were installed.
 _LOAD = """
@@ -47,21 +47,24 @@ LINE = 'read -r line; eval "$line"'
 
 
 def command() -> str:
-    """Returns the command line for the node's login shell, whichever shell that is.
+    """Returns the shell command that launches the network probe on a node. Works in any login shell.
 
-    It first leaves the current directory, where relative ``PATH`` entries could pick up other users' files.
+    The command first changes to ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
     """
     return f"cd /; exec sh -c '{LINE}' '{TITLE}'"
 
 
-def choose(*, sudo: bool) -> bytes:
-    """Returns the line that the shell reads first."""
+def launcher_line(*, sudo: bool) -> bytes:
+    """Returns the shell code that finds Python on a node and runs it as root, with ``sudo -n`` if ``sudo`` is set.
+
+    The code is a single line, to be written to the standard input of a shell on that node.
+    """
     return _CHOOSE.replace("SUDO", "'sudo -n'" if sudo else "").encode() + b"\n"
 
 
 @functools.cache
 def source() -> bytes:
-    """Returns the single line that Python reads next; requests follow it."""
+    """Returns the probe's source as one line, which is sent to Python before any requests."""
     folder = files(_PACKAGE)
     modules = [(name, folder.joinpath(f"{name}.py").read_text(encoding="utf-8")) for name in _MODULES]
     text = f"{_LOAD}load({json.dumps(modules)})"

@@ -1,4 +1,4 @@
-"""Responses of the network probe."""
+"""Responses of the network probe, the diagnostic script that dnet-tui runs on each node."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ class NetInterface(Value, frozen=True, kw_only=True):
     kind: str = ""
     """``veth``, ``bridge``, ``vxlan``, ``macvlan``…; empty for a physical interface."""
     up: bool = True
-    """True if it is administratively up."""
+    """True if the interface is administratively up."""
     plugged: bool = True
-    """True if it has carrier, that is, its peer is up too."""
+    """True if the interface has carrier, i.e. its peer is also up."""
     master: int = 0
-    """Index of the bridge it is attached to; 0 for none."""
+    """Index of the bridge that the interface is attached to; 0 for none."""
     peer: int = 0
-    """Index of its peer in another namespace."""
+    """Index of the peer interface in another namespace."""
     port: int = 0
-    """UDP port of VXLAN."""
+    """UDP port of a VXLAN interface."""
     driver: str = ""
     """Kernel driver of a physical interface."""
     addresses: tuple[str, ...] = ()
-    """With their prefix, as ``10.0.1.5/24``."""
+    """Addresses in CIDR form, e.g. ``10.0.1.5/24``."""
 
 
 class KernelRoute(Value, frozen=True, kw_only=True):
-    """Route to a network, or the one that packets to an address take."""
+    """A routing table entry, or the route that the kernel selects for an address."""
 
     to: str
     interface: str = ""
@@ -44,7 +44,7 @@ class KernelRoute(Value, frozen=True, kw_only=True):
 
 
 class Socket(Value, frozen=True, kw_only=True):
-    """Group of identical sockets in a namespace."""
+    """A listening socket, or ``count`` connections that differ only in their local port."""
 
     protocol: str
     local: str
@@ -56,7 +56,8 @@ class Socket(Value, frozen=True, kw_only=True):
     """``listening``, ``connecting``, ``open``, ``closing`` or ``closed``."""
     process: str = ""
     waiting: int = 0
-    """Connections that a listener has not accepted, or bytes that were not acknowledged."""
+    """For a listener, the number of connections waiting to be accepted; otherwise the number of unacknowledged bytes.
+    """
     count: int = 1
 
 
@@ -68,23 +69,23 @@ class ContainerNetState(Value, frozen=True, kw_only=True):
     """DNS servers; Docker's embedded one is 127.0.0.11."""
     domains: tuple[str, ...] = ()
     warning: str = ""
-    """Which of its files were truncated or not read."""
+    """Warning about files that were truncated or could not be read."""
     environment: dict[str, str] = field(default_factory=dict)
-    """Proxy variables, and values that contain a requested term."""
+    """The container's proxy environment variables, and those whose value contains a term given in the request."""
     sockets: tuple[Socket, ...] = ()
     stopped: bool = False
-    """True if all its processes are stopped or frozen."""
+    """True if all processes in the container are stopped or frozen."""
     seconds: float = 0.0
-    """Age of the container."""
+    """Seconds since the container's main process started."""
     errors: dict[str, int] = field(default_factory=dict)
     outside: bool = True
-    """True if it has a default route."""
+    """True if the container has a default route."""
     neighbours: dict[str, str] = field(default_factory=dict)
-    """MAC address by IP; empty if ARP failed."""
+    """Maps IP addresses to MAC addresses; the MAC address is empty if ARP failed."""
 
 
 class InitProcess(Value, frozen=True, kw_only=True):
-    """First process of a container, or of the node."""
+    """The init process of a container or node."""
 
     pid: int
 
@@ -100,24 +101,24 @@ class NodeNetState(Value, frozen=True, kw_only=True):
     rules: tuple[str, ...] = ()
     """``TABLE [PACKETS:BYTES] -A CHAIN …`` for each relevant rule, and ``TABLE :CHAIN POLICY …``."""
     sockets: tuple[Socket, ...] = ()
-    """Listeners."""
+    """Listening sockets."""
     secrets: dict[str, int] = field(default_factory=dict)
-    """Non-zero IPsec counters, such as ``XfrmInNoStates``."""
+    """The kernel's non-zero IPsec error counters from ``xfrm_stat``, such as ``XfrmInNoStates``."""
     held: tuple[tuple[str, str, int], ...] = ()
-    """Namespace name, address and peer index of each interface in Docker's namespaces.
+    """(namespace name, IP address, veth peer index) for each address in Docker's network namespaces.
 
-    Container namespaces are named by an ID prefix.
+    A container's namespace is named after the start of its sandbox ID.
     """
 
 
 class Overlay(Value, frozen=True, kw_only=True):
-    """State of an overlay on one node."""
+    """The interfaces, VXLAN forwarding database and ARP table of an overlay network's namespace on one node."""
 
     interfaces: tuple[NetInterface, ...] = ()
     forwarding: dict[str, str] = field(default_factory=dict)
-    """Node address by MAC address."""
+    """VXLAN forwarding database: the IP address of the node that hosts each MAC address."""
     neighbours: dict[str, str] = field(default_factory=dict)
-    """MAC address by IP."""
+    """ARP table: the MAC address of each IP address."""
 
 
 class Balancer(Value, frozen=True, kw_only=True):
@@ -130,7 +131,7 @@ class Balancer(Value, frozen=True, kw_only=True):
     targets: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """Task addresses by virtual IP, or by ``PORT/PROTOCOL`` for published ports."""
     marked: tuple[str, ...] = ()
-    """Virtual IPs and ports that have a firewall mark."""
+    """Virtual IPs and published ports that an iptables MARK rule directs to IPVS."""
     connections: tuple[tuple[str, str], ...] = ()
     """Client address and virtual IP of each open connection, up to ``MAX_CONNECTIONS``."""
 
@@ -141,7 +142,7 @@ class ConnectResult(Value, frozen=True, kw_only=True):
     host: str
     port: int
     result: str
-    """``open``, ``refused``, ``silent`` (timed out), or a kernel error."""
+    """``open``, ``refused``, ``timed out``, or a kernel error."""
     ms: float = 0.0
 
 
@@ -157,7 +158,7 @@ class PingResult(Value, frozen=True, kw_only=True):
     host: str
     size: int
     result: str
-    """``ok``, ``silent`` (timed out), ``too big``, ``unreachable``, or a kernel error."""
+    """``ok``, ``timed out``, ``too big``, ``unreachable``, or a kernel error."""
     ms: float = 0.0
     mtu: int = 0
     """Path MTU, if an ICMP error reported one."""
@@ -179,15 +180,16 @@ class LookupResult(Value, frozen=True, kw_only=True):
 
     name: str
     result: str
-    """``ok``, ``no such name``, ``silent`` (timed out), ``refused``, ``no server``, or the server's error."""
+    """``ok``, ``no such name``, ``timed out``, ``refused``, ``no server``, or the server's error."""
     addresses: tuple[str, ...] = ()
     by: str = ""
-    """``hosts`` for the container's hosts file, else the DNS server."""
+    """Source of the answer: ``hosts`` for the container's hosts file, else the DNS server."""
     full: str = ""
-    """The name with the search domain that was needed."""
+    """The name that resolved, including any search domain."""
     ms: float = 0.0
     warning: str = ""
-    """Which resolver files were truncated or not read; if any, a failed lookup is inconclusive."""
+    """Warning about resolver files that were truncated or could not be read. If set, a failed lookup is inconclusive.
+    """
 
 
 class LookupResults(Value, frozen=True, kw_only=True):
@@ -197,7 +199,7 @@ class LookupResults(Value, frozen=True, kw_only=True):
 
 
 class RouteResults(Value, frozen=True, kw_only=True):
-    """Routes to the requested addresses."""
+    """The route that the kernel selects for each requested address, as ``ip route get`` shows it."""
 
     ways: tuple[KernelRoute, ...] = ()
 
@@ -212,34 +214,37 @@ class ConnectAttempts(Value, frozen=True, kw_only=True):
     """Outgoing TCP connection attempts in a namespace."""
 
     dialled: tuple[tuple[str, int, int, int, int], ...] = ()
-    """Address, port, and the number of attempted, accepted and refused connections."""
+    """(address, port, attempts, accepted, refused) for each destination; the last three are connection counts."""
 
 
 class SniffResult(Value, frozen=True, kw_only=True):
     """Overlay packets seen on a node."""
 
-    heard: tuple[tuple[str, str, str, str, int], ...] = ()
-    """Stage, sender, receiver, content and count.
+    packets: tuple[tuple[str, str, str, str, int], ...] = ()
+    """(stage, sender, receiver, content, count) for each group of packets.
 
-    The stage is ``sent``, ``arrived`` (at the interface) or ``passed`` (the firewall). The content is ``icmp FROM TO``,
-    ``tcp FROM TO``, ``udp FROM TO``, ``arp``, ``encrypted``, or the text of a marked packet.
+    The stage is ``sent``, ``arrived`` (reached the interface) or ``passed`` (passed the firewall). The content is
+    ``icmp FROM TO``, ``tcp FROM TO``, ``udp FROM TO``, ``arp``, ``encrypted``, or the text of a marker packet.
     """
 
 
 class CaptureChunk(Value, frozen=True, kw_only=True):
-    """Part of a capture."""
+    """A batch of captured packets."""
 
     now: float = 0.0
-    """The node's clock; all earlier packets have been reported."""
+    """Time on the node in seconds since the epoch; all packets captured before it have been reported."""
     packets: str = ""
-    """Compressed records in the format of ``on_node.capturing``."""
+    """Packets, each behind an ``on_node.capturing.RECORD`` header, compressed with zlib and encoded in base64."""
     missed: dict[int, int] = field(default_factory=dict)
-    """Packets dropped because the buffer was full, by container index."""
+    """Number of packets dropped because the capture buffer was full, by the container's index in the request."""
     problems: dict[str, str] = field(default_factory=dict)
-    """Why a container cannot be captured; sent in the first chunk."""
+    """Error messages by container, for those whose traffic cannot be captured; sent in the first chunk."""
 
 
 class MarkResults(Value, frozen=True, kw_only=True):
-    """Error for each marked packet; empty if it was sent."""
+    """Response to a ``mark`` request, which sends test packets to other nodes.
+
+    ``problems`` has one error message per packet; it is empty for a packet that was sent.
+    """
 
     problems: tuple[str, ...] = ()

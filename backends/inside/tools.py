@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _LINE = (
     "etc=/proc/$0/root/etc; mount -t tmpfs none /tmp && ( cd /; for file in resolv.conf hosts; do from=$etc/$file; "
     'if [ -L "$etc" ] || [ -L "$from" ] || [ ! -f "$from" ]; then '
-    'echo "dnet-tui: /etc/$file of the container is not a regular file; that of the node is used"; continue; fi; '
+    'echo "dnet-tui: /etc/$file in the container is not a regular file; using the one on the node"; continue; fi; '
     '{ [ ! -s "$from" ] || timeout 5 head -c 1048576 "$from"; } >"/tmp/$file" && '
     'mount -o bind "/tmp/$file" "/etc/$file"; '
     '[ "$(stat -c %s "$from")" -le 1048576 ] || echo "dnet-tui: only the first 1024 KiB of /etc/$file are used"; '
@@ -40,10 +40,10 @@ async def has_image(cluster: Cluster, node_id: str, image: str) -> bool:
 
 
 async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession:
-    """Runs ``request`` in the network namespace of a container, task or node.
+    """Runs a command in the network namespace of a container, task or node.
 
-    Uses the node's binaries as root if possible, else a container that exits with its connection. Raises
-    ``NeedsHelper`` or another ``BackendError``.
+    If ``request.tools`` names an image, the command runs in a temporary container of that image. Otherwise it uses the
+    node's own binaries, as root or in a helper container. Raises ``NeedsHelper`` or another ``BackendError``.
     """
     node_id, container = locate(cluster.snapshot, key)
     if not request.tools:
@@ -68,7 +68,7 @@ async def start(cluster: Cluster, key: Key, request: ExecRequest) -> ExecSession
 
 
 def locate(snapshot: Snapshot, key: Key) -> tuple[str, str]:
-    """Returns the node ID and container ID of a container, task or node; the latter is empty for a node.
+    """Returns the node ID and container ID of a container, task or node. The container ID is empty for a node.
 
     Raises ``NotFound``.
     """
@@ -78,4 +78,4 @@ def locate(snapshot: Snapshot, key: Key) -> tuple[str, str]:
         return snapshot.tasks[key.id].node_id, snapshot.tasks[key.id].container_id
     if key.id in snapshot.containers:
         return snapshot.containers[key.id].node_id, key.id
-    raise NotFound("This container is gone.", status=404)
+    raise NotFound("This container no longer exists.", status=404)

@@ -1,7 +1,7 @@
-"""Agent that listens, connects and sends on a machine during port tests. Its source is sent verbatim.
+"""Script that runs on a host, before a join, to test whether the swarm's TCP and UDP ports are reachable.
 
-Uses only the standard library of Python 3.6. Each input line is a JSON request, each output line a response with the
-same ``id``. It exits at end of input or when idle.
+Its source is sent verbatim, and it uses only the standard library of Python 3.6. Each input line is a JSON request, and
+each output line is a response with the same ``id``. The agent exits at end of input or when idle.
 """
 
 import json
@@ -19,7 +19,7 @@ _lock = threading.Lock()
 
 
 class Agent:
-    """Handles requests, and stores received datagrams until they are requested."""
+    """Handles port test requests: listens on ports, connects to other hosts and records incoming test datagrams."""
 
     def __init__(self) -> None:
         self.datagrams: Set[Tuple[int, str]] = set()
@@ -27,7 +27,7 @@ class Agent:
         self.listening: List[socket.socket] = []
 
     def listen(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Returns ``ok`` by protocol and port, or the reason why it cannot listen there."""
+        """Listens on the requested TCP and UDP ports; returns ``ok`` or an error message for each."""
         self.nonce = str(request["nonce"]).encode()
         tcp = {str(port): self._tcp(int(port)) for port in request.get("tcp", [])}
         udp = self._udp([int(port) for port in request.get("udp", [])])
@@ -63,10 +63,10 @@ class Agent:
             client.close()
 
     def _udp(self, ports: List[int]) -> Dict[str, str]:
-        """Listens for datagrams.
+        """Listens for datagrams on UDP ``ports``; returns ``ok`` or an error message for each.
 
-        A raw socket receives whatever passed the firewall, even if the engine has bound the port; without one, the port
-        must be free.
+        A raw socket receives every datagram that passes the firewall, even if the engine has bound the port. Without a
+        raw socket, the port must be free.
         """
         raw = False
         for family in (socket.AF_INET, socket.AF_INET6):
@@ -111,8 +111,10 @@ class Agent:
             self.datagrams.add((port, data[:200].decode("ascii", "replace")))
 
     def connect(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Returns ``[host, port, result]``: ``ours`` (our own listener), ``open``, ``refused``, ``silent``, or the
-        error."""
+        """Tries a TCP connection to each (host, port) in the request, and returns ``[host, port, result]`` for each.
+
+        The result is ``ours`` (another agent answered), ``open``, ``refused``, ``timed out``, or an error message.
+        """
         results: List[List[Any]] = []
 
         def attempt(host: str, port: int) -> None:
@@ -125,7 +127,7 @@ class Agent:
         try:
             sock = socket.create_connection((host, port), limit)
         except socket.timeout:
-            return "silent"
+            return "timed out"
         except ConnectionRefusedError:
             return "refused"
         except OSError as error:
@@ -139,7 +141,10 @@ class Agent:
             sock.close()
 
     def send(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Sends ``text`` three times as a datagram; returns ``[host, port, "ok" or the error]``."""
+        """Sends the request's ``text`` by UDP to each (host, port), three times in case of loss.
+
+        Returns ``[host, port, result]`` for each; the result is ``ok`` or an error message.
+        """
         text = str(request["text"]).encode()
         results: List[List[Any]] = []
         for host, port in request["to"]:
@@ -156,11 +161,14 @@ class Agent:
         return {"results": results}
 
     def received(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Returns the datagrams received so far that begin with the nonce: ``[port, text]``."""
-        return {"heard": sorted(self.datagrams)}
+        """Returns ``[port, text]`` for each test datagram received so far.
+
+        Test datagrams start with the nonce from the ``listen`` request.
+        """
+        return {"datagrams": sorted(self.datagrams)}
 
     def stop(self, request: Dict[str, Any]) -> Dict[str, Any]:
-        """Frees all ports: the engine needs them as soon as it joins."""
+        """Closes the listening sockets, because Docker needs these ports when the host joins the swarm."""
         for sock in self.listening:
             try:
                 sock.shutdown(socket.SHUT_RDWR)  # otherwise a thread blocked in accept keeps the port
@@ -177,7 +185,7 @@ class Agent:
             "listen": self.listen,
             "connect": self.connect,
             "send": self.send,
-            "told": self.received,
+            "received": self.received,
             "stop": self.stop,
         }[request["do"]]
         try:

@@ -1,4 +1,4 @@
-"""Evaluates the preflight results of a machine that is to join. Pure functions."""
+"""Pure functions that decide whether a machine can join the swarm, from the results of its preflight tests."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from backends.model import EngineInfo, Snapshot
 from backends.quoting import command_line
 from backends.state.wording import listing, plural
 
-#: Clock skew in seconds that causes a warning, and at which a new certificate may not be valid yet: swarmkit backdates
-#: certificates by an hour.
+#: Clock skew in seconds that causes a warning, and the skew at which a new node certificate may not be valid yet
+#: (swarmkit backdates certificates by an hour).
 WARN_SKEW, MAX_SKEW = 1.0, 3300.0
 
 
 class CheckState(StrEnum):
-    """Result of a check."""
+    """Outcome of one check of a machine that is about to join the swarm."""
 
     OK = "ok"
     WARN = "warn"
-    """Can join, with a warning."""
+    """The machine can join, with a warning."""
     FAIL = "fail"
-    """Joins on confirmation only, since it would not work properly."""
+    """The machine would not work properly as a swarm node, so the user must confirm the join."""
     STOP = "stop"
-    """Cannot join as it is."""
+    """The machine cannot join until the problem is fixed."""
     UNKNOWN = "unknown"
-    """Not tested; the message says why."""
+    """Not tested; the message gives the reason."""
     WAIT = "wait"
     """Still being tested."""
     NONE = "none"
@@ -38,26 +38,26 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """Check of one property of a machine."""
+    """Result of one check, such as clock skew or an open port, of a machine that is about to join the swarm."""
 
     id: str
     """``ssh``, ``engine``, ``swarm``, ``name``, ``clock``, ``modules``, ``managers``, or a port: ``7946/udp``."""
     state: CheckState
     short: str = ""
-    """Text for a cell of a table."""
+    """Short text for a table cell."""
     message: str = ""
-    """Full text, if any."""
+    """The check's result in full, of which ``short`` is a summary; may be empty."""
     fix: str = ""
-    """Command to run on the machine that fixes the problem; empty where there is none."""
+    """Command that fixes the problem when run on the machine; empty if there is none."""
 
 
 @dataclass(frozen=True, slots=True)
 class PreflightResults:
-    """Preflight results so far; ``None`` for steps that have not run yet."""
+    """Data collected so far about a machine that is about to join the swarm. Fields are ``None`` until known."""
 
     login: str = ""
     problem: BackendError | None = None
-    """Reason why it is not reachable."""
+    """The connection error, if the machine is unreachable."""
     rtt: float | None = None
     """Round trip time in seconds."""
     facts: Facts | None = None
@@ -65,11 +65,11 @@ class PreflightResults:
     engine_problem: BackendError | None = None
     ports: PortResults | None = None
     ahead: float | None = None
-    """Seconds by which its clock is ahead of this manager's."""
+    """Seconds by which the machine's clock is ahead of this manager's."""
 
 
 def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
-    """Returns (port, protocol) of all ports to test, in display order: the manager port first."""
+    """Returns (port, protocol) for the swarm's manager, gossip and VXLAN ports, which are tested before a join."""
     data_port = snapshot.swarm.data_path_port if snapshot.swarm is not None else 4789
     managers = manager_port(snapshot.nodes.get(snapshot.node_id))
     return ((managers, "tcp"), (GOSSIP_PORT, "tcp"), (GOSSIP_PORT, "udp"), (data_port, "udp"))
@@ -78,9 +78,9 @@ def ports_of(snapshot: Snapshot) -> tuple[tuple[int, str], ...]:
 def evaluate(
     preflight: PreflightResults, role: str, snapshot: Snapshot, *, other_managers: int = 0
 ) -> tuple[Check, ...]:
-    """Evaluates all checks for a machine that is to be a ``worker`` or a ``manager``.
+    """Evaluates all checks for a machine that will join as a ``worker`` or ``manager``.
 
-    ``other_managers`` counts the other machines that are to join as managers.
+    ``other_managers`` is the number of other machines that will join as managers.
     """
     checks = [_ssh(preflight)]
     blocked = CheckState.NONE if preflight.problem is not None else CheckState.WAIT
@@ -132,8 +132,8 @@ def _engine(info: EngineInfo, snapshot: Snapshot) -> Check:
             "engine",
             CheckState.STOP,
             info.version,
-            "live-restore is on, which swarm mode forbids.",
-            'take "live-restore" out of /etc/docker/daemon.json, then: systemctl restart docker',
+            "live-restore is enabled, which is incompatible with swarm mode.",
+            'remove "live-restore" from /etc/docker/daemon.json, then: systemctl restart docker',
         )
     short = info.version.partition("+")[0]
     versions = [node.engine_version for node in snapshot.nodes.values() if node.engine_version]
@@ -141,10 +141,12 @@ def _engine(info: EngineInfo, snapshot: Snapshot) -> Check:
     if info.version != usual:
         also = listing([n.name for n in snapshot.nodes.values() if n.engine_version == info.version], 3)
         tail = (
-            f"; {also} {'is' if ',' not in also and ' and ' not in also else 'are'} of that version too" if also else ""
+            f"; {also} {'is' if ',' not in also and ' and ' not in also else 'are'} also on that version"
+            if also
+            else ""
         )
         message = (
-            f"{info.version}; the swarm has {usual} on {plural(versions.count(usual), 'node')}. It may join{tail}."
+            f"{info.version}; the swarm runs {usual} on {plural(versions.count(usual), 'node')}. It can join{tail}."
         )
         return Check("engine", CheckState.WARN, short, message)
     return Check("engine", CheckState.OK, short)
@@ -159,21 +161,19 @@ def _membership(info: EngineInfo, snapshot: Snapshot) -> Check:
     ):
         return Check("swarm", CheckState.STOP, "this", "It is already a node of this swarm.")
     if member.state == "pending":
-        message = "It is already trying to join a swarm; that must be ended first."
+        message = "It is already trying to join a swarm; abort that first."
         return Check("swarm", CheckState.STOP, "pending", message, "docker swarm leave --force")
     if member.state == "locked":
         return Check(
             "swarm", CheckState.STOP, "locked", "It is a locked manager of a swarm.", "docker swarm leave --force"
         )
     if member.state == "error" and not member.node_id:
-        message = (
-            f"It could not join a swarm, or cannot work as a node of one: {member.error or 'it does not say why'}."
-        )
+        message = f"It failed to join a swarm, or cannot work as a swarm node: {member.error or 'no reason given'}."
         return Check("swarm", CheckState.STOP, "error", message, "docker swarm leave --force")
     managers = listing([address for _, address in member.remote_managers], 2)
-    message = f"It is in another swarm{f', of {managers}' if managers else ''}: {member.error or member.state}."
+    message = f"It is in another swarm{f', managed by {managers}' if managers else ''}: {member.error or member.state}."
     if member.control_available:
-        message += " It is a manager there: leaving may cost that swarm its quorum, or all of it."
+        message += " It is a manager there: leaving may break that swarm's quorum or destroy the swarm."
     return Check(
         "swarm",
         CheckState.STOP,
@@ -189,17 +189,19 @@ def _name(info: EngineInfo, snapshot: Snapshot) -> Check:
         return Check("name", CheckState.OK, "free")
     if all(node.state == "down" for node in same):
         message = (
-            f"A node {info.name} is in the list and down. If that was this machine, remove the old entry afterwards."
+            f"A node named {info.name} exists and is down. If that was this machine, remove the old node afterwards."
         )
         return Check("name", CheckState.WARN, "down", message)
-    message = f"Its host name is {info.name}, like a node of this swarm: two of one name are hard to tell apart."
+    message = (
+        f"Its host name, {info.name}, is already used by a node of this swarm: the two would be hard to tell apart."
+    )
     return Check(
         "name", CheckState.FAIL, "taken", message, f"hostnamectl set-hostname {_suggest_name(info.name, snapshot)}"
     )
 
 
 def _suggest_name(name: str, snapshot: Snapshot) -> str:
-    """Returns a similar name that is free."""
+    """Returns a similar host name that is not in use."""
     stem = name.rstrip("0123456789") or f"{name}-"
     taken = {node.hostname for node in snapshot.nodes.values()}
     return next(text for text in (f"{stem}{number}" for number in range(1, 10_000)) if text not in taken)
@@ -217,7 +219,7 @@ def _clock(preflight: PreflightResults) -> Check:
     fix = "timedatectl set-ntp true"
     if abs(ahead) >= MAX_SKEW:
         return Check("clock", CheckState.FAIL, short, f"{message}: certificates may not be valid there.", fix)
-    return Check("clock", CheckState.WARN, short, f"{message}: times of events and logs will be off.", fix)
+    return Check("clock", CheckState.WARN, short, f"{message}: event and log timestamps will be off.", fix)
 
 
 def _span(seconds: float) -> str:
@@ -231,12 +233,12 @@ def _span(seconds: float) -> str:
 def _modules(facts: Facts) -> Check:
     if not facts.missing:
         return Check("modules", CheckState.OK)
-    what = {
-        "vxlan": "overlay networks carry nothing",
-        "ip_vs": "virtual IPs and the routing mesh answer nothing there",
-        "br_netfilter": "overlay traffic may pass by the packet filter",
+    effect_of = {
+        "vxlan": "overlay networks will not work",
+        "ip_vs": "virtual IPs and the routing mesh will not work there",
+        "br_netfilter": "overlay traffic may bypass the firewall",
     }
-    effects = listing([what[name] for name in facts.missing if name in what], 3)
+    effects = listing([effect_of[name] for name in facts.missing if name in effect_of], 3)
     names = listing(facts.missing, 3)
     return Check(
         "modules",
@@ -255,7 +257,7 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
         p for p in ports.probes if p.protocol == protocol and (p.port != GOSSIP_PORT if managers else p.port == port)
     ]
     if protocol == "tcp" and (MANAGER_PORT if managers else port) in ports.busy:
-        message = "Another program uses this port there: the engine could not listen."
+        message = "Another program uses this port there: the engine would not be able to listen on it."
         return Check(id, CheckState.FAIL, "in use", message)
     if managers and role == "worker":
         # Only managers are connected to on this port; it matters once the worker is promoted.
@@ -273,7 +275,7 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
             fix,
         )
     if not probes:
-        return Check(id, CheckState.UNKNOWN, "", "Not tested: no node of the swarm could be asked.")
+        return Check(id, CheckState.UNKNOWN, "", "Not tested: no swarm node could run the test.")
     unknown = [p for p in probes if p.result is Reachability.UNKNOWN]
     if unknown:
         state = CheckState.UNKNOWN if len(unknown) == len(probes) else CheckState.OK
@@ -282,7 +284,7 @@ def _port(ports: PortResults, port: int, protocol: str, role: str) -> Check:
 
 
 def _untested(probes: Sequence[Probe]) -> str:
-    """Lists untested nodes by reason: ``with worker-4: its host key has changed``."""
+    """Formats the nodes for which a port could not be tested, e.g. ``with worker-4: its host key has changed``."""
     by_reason: dict[str, dict[str, None]] = {}
     for probe in probes:
         by_reason.setdefault(probe.note, {})[probe.node] = None
@@ -292,7 +294,7 @@ def _untested(probes: Sequence[Probe]) -> str:
 def _describe_failures(
     protocol: str, probes: Sequence[Probe], inbound_failures: Sequence[Probe], outbound_failures: Sequence[Probe]
 ) -> Iterator[str]:
-    verb = "Does not arrive" if protocol == "udp" else "Gets no connection"
+    verb = "No packets arrive" if protocol == "udp" else "No connection"
     if inbound_failures:
         tested = sum(1 for p in probes if p.inbound and p.result is not Reachability.UNKNOWN)
         sources = (
@@ -300,18 +302,21 @@ def _describe_failures(
             if len(inbound_failures) == tested and tested > 1
             else listing([p.node for p in inbound_failures], 3)
         )
-        yield f"{verb} there from {sources} ({inbound_failures[0].note})."
+        yield f"{verb} from {sources} to this machine ({inbound_failures[0].note})."
     if outbound_failures:
-        yield f"{verb} from there at {listing([p.node for p in outbound_failures], 3)} ({outbound_failures[0].note})."
+        yield (
+            f"{verb} from this machine to {listing([p.node for p in outbound_failures], 3)} "
+            f"({outbound_failures[0].note})."
+        )
     if (
         inbound_failures
         and not outbound_failures
         and any(p.result is Reachability.YES for p in probes if not p.inbound)
     ):
-        yield "The other direction works: a packet filter on that machine, or before it."
+        yield "The other direction works: check the firewall on or in front of this machine."
     elif outbound_failures and not inbound_failures:
         where = outbound_failures[0].node if len(outbound_failures) == 1 else "the nodes"
-        yield f"A packet filter at {where}, or one there that lets nothing out."
+        yield f"Check the firewall on {where}, or the outbound rules on this machine."
 
 
 def _allow_command(port: int, protocol: str) -> str:
@@ -324,13 +329,13 @@ def _managers(snapshot: Snapshot, other_managers: int) -> Iterator[Check]:
     if after % 2:
         return
     message = (
-        f"{after} managers survive the loss of {(after - 1) // 2}, as {after - 1} do. An odd number is better: "
-        f"{after + 1}, or keep {after - 1}."
+        f"{after} managers tolerate no more failures than {after - 1}. An odd number is better: "
+        f"use {after + 1}, or stay at {after - 1}."
     )
     yield Check("managers", CheckState.WARN, f"{after}", message)
 
 
 def worst(checks: Sequence[Check]) -> CheckState:
-    """Returns the decisive state: ``STOP`` before ``FAIL`` before ``WAIT`` before ``OK``."""
+    """Returns the most severe state among ``checks``: ``STOP``, then ``FAIL``, then ``WAIT``, otherwise ``OK``."""
     marks = {check.state for check in checks}
     return next((mark for mark in (CheckState.STOP, CheckState.FAIL, CheckState.WAIT) if mark in marks), CheckState.OK)

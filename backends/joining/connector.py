@@ -1,4 +1,4 @@
-"""Protocols for a machine that is to join, and for connections to it and to the swarm's nodes."""
+"""Protocols for connecting to join candidates and to the swarm's nodes."""
 
 from __future__ import annotations
 
@@ -9,42 +9,45 @@ from backends.joining.machine import Machine
 
 
 class JoinTarget(Protocol):
-    """Connection to a machine that is to join. Created by ``HostConnector.target``; connects on first use."""
+    """Connection to a machine that is about to join the swarm. It connects on first use."""
 
     @property
     def login(self) -> str:
-        """``user@host`` once that is known, else the typed address."""
+        """``user@host`` if known, else the address that the user entered."""
 
     @property
     def engine(self) -> Engine: ...
 
     async def open(self, *, again: bool = False) -> Machine:
-        """Logs in and connects to the engine, waiting for any prompts. Raises ``BackendError``.
+        """Logs in over SSH and connects to the machine's engine. Raises ``BackendError``.
 
-        ``again`` retries logins that were refused earlier.
+        Waits for the user to answer any login prompts. With ``again``, a login that was refused earlier is retried.
         """
 
     async def machine(self) -> Machine | None:
-        """Returns its shell, even if its engine does not respond."""
+        """Returns a ``Machine`` for running shell commands, even if the engine does not respond."""
 
     async def close(self) -> None:
         """Closes the connections."""
 
 
 class HostConnector(Protocol):
-    """Connects to other machines."""
+    """Creates connections to join candidates and swarm nodes."""
 
     def target(self, text: str) -> JoinTarget:
-        """Returns the machine for ``[user@]host[:port]`` or an ssh_config ``Host``; else raises ``Unreachable``."""
+        """Returns an unopened connection to ``text``, which is ``[user@]host[:port]`` or an ssh_config ``Host``.
+
+        Raises ``Unreachable`` if ``text`` is invalid.
+        """
 
     def machine(self, node_id: str) -> Machine | str:
-        """Returns the machine of a swarm node, or the reason why it is unavailable."""
+        """Returns a ``Machine`` for running shell commands on a swarm node, or a message saying why there is none."""
 
     def remember(self, hostname: str, text: str) -> None:
-        """Uses a machine's login for the node that it becomes, until the program exits.
+        """Remembers the SSH destination ``text`` for ``hostname``, to reach the machine once it is a swarm node.
 
-        The user's own mapping takes priority.
+        It is kept until the program exits. A destination in the user's configuration takes priority.
         """
 
     def known_hosts(self) -> tuple[str, ...]:
-        """Returns the hosts in ssh_config, to choose from."""
+        """Returns the hosts in ssh_config, for use as suggestions."""

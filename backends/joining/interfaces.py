@@ -17,7 +17,7 @@ _USUAL_MTU = 1500
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Address of a machine."""
+    """An IP address on one of a machine's interfaces."""
 
     text: str
     interface: str
@@ -25,37 +25,37 @@ class Address:
     mtu: int = 0
     up: bool = True
     has_default_route: bool = False
-    """True if it is on the interface of the default route."""
+    """True if the default route uses this address's interface."""
 
     @property
     def local_only(self) -> bool:
-        """True if it only reaches local containers."""
+        """True if the address is on an interface that reaches only this machine's containers, such as ``docker0``."""
         return self.interface.startswith(_LOCAL_ONLY)
 
     @property
     def tunnel(self) -> bool:
-        """True for a tunnel, or an equally small MTU."""
+        """True if the interface is a tunnel, or its MTU is as small as a tunnel's."""
         return self.interface.startswith(_TUNNELS) or 0 < self.mtu < _USUAL_MTU
 
     @property
     def subnet(self) -> str:
-        """``10.20.0.0/16``."""
+        """The subnet in CIDR form, e.g. ``10.20.0.0/16``."""
         return str(ip_interface(f"{self.text}/{self.prefix}").network)
 
     @property
     def note(self) -> str:
-        """Short reason for or against using it."""
+        """Short note on whether this address is suitable for advertising, e.g. ``tunnel: small MTU``."""
         if self.local_only:
-            return "containers of this machine only"
+            return "local containers only"
         if not self.up:
             return "down"
         if self.tunnel:
-            return "tunnel: small packets"
+            return "tunnel: small MTU"
         return "default route" if self.has_default_route else "another network"
 
 
 def addresses_of(machine: NodeRoutes | None) -> tuple[Address, ...]:
-    """Returns all addresses of a machine, the best first."""
+    """Returns all addresses of a machine, the most suitable for advertising first."""
     addresses: list[Address] = []
     for interface in machine.interfaces if machine is not None else ():
         for text in interface.addresses:

@@ -1,4 +1,4 @@
-"""Joins one machine, and watches it until the managers report it ready."""
+"""Joins one machine to the swarm and waits until the managers report it as ready."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ POLL_INTERVAL = 5.0
 
 
 class JoinPhase(StrEnum):
-    """State of a join."""
+    """State of a machine's attempt to join the swarm."""
 
     RUNNING = "running"
     JOINED = "joined"
     PENDING = "pending"
-    """No result yet: the engine there keeps trying for up to a minute."""
+    """No result yet; the remote engine keeps trying for up to a minute."""
     GAVE_UP = "gave up"
     """The engine has stopped trying; the machine cannot join until the attempt is aborted."""
     REFUSED = "refused"
@@ -45,44 +45,42 @@ class JoinPhase(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class JoinProgress:
-    """Progress of a join."""
-
     role: str
     phase: JoinPhase = JoinPhase.RUNNING
     done: tuple[str, ...] = ()
-    """Completed steps, of ``STEPS``."""
+    """Names of the join steps (``STEPS``) that are complete, such as ``connect`` and ``token``."""
     started_at: float = 0.0
-    """Seconds since the epoch."""
+    """Start time in seconds since the epoch."""
     message: str = ""
     hint: str = ""
     engine_error: str = ""
     """The engine's original error message."""
     node_state: str = ""
-    """Swarm state that its engine reports: ``pending``, ``active``."""
+    """Swarm state reported by the machine's engine, e.g. ``pending`` or ``active``."""
     polled_at: float = 0.0
-    """Time of that report."""
+    """Time at which ``node_state`` was last polled."""
     node_id: str = ""
     remote: str = ""
-    """``host:port`` of the manager at which it joins."""
+    """``host:port`` of the manager to join through."""
     command: str = ""
-    """Equivalent docker command, without the token."""
+    """The equivalent ``docker swarm join`` command, without the join token."""
 
     @property
     def step(self) -> str:
-        """Current step; empty when all is done."""
+        """Name of the first join step (``STEPS``) that is not complete; empty once all are."""
         return next((name for name in STEPS if name not in self.done), "")
 
 
 @dataclass(slots=True)
 class JoinOperation:
-    """Join of one machine; ``on_progress`` is called after each step."""
+    """Joins one machine to the swarm; calls ``on_progress`` after each step."""
 
     target: JoinTarget
     cluster: Cluster
     sender: RemoteChangeSender
     on_progress: Callable[[JoinProgress], None]
     advertise: str = ""
-    """Address at which others reach it; empty lets the engine choose."""
+    """Address to advertise to other nodes; if empty, the engine chooses one."""
     clock: Clock = field(default_factory=SystemClock)
     progress: JoinProgress = field(default_factory=lambda: JoinProgress("worker"))
 
@@ -92,9 +90,9 @@ class JoinOperation:
         self.on_progress(self.progress)
 
     async def run(self, role: str) -> JoinProgress:
-        """Joins as ``worker`` or ``manager``; failures are returned in the progress.
+        """Joins the machine as a ``worker`` or ``manager``. Failures are reported in the returned ``JoinProgress``.
 
-        Raises ``ReadOnly``, or ``OSError`` if the journal cannot be written, before anything is sent.
+        Raises ``ReadOnly``, or ``OSError`` if the journal cannot be written; in both cases nothing has been sent.
         """
         self.progress = JoinProgress(role, started_at=self.clock.time())
         self._update(done="connect")
@@ -106,9 +104,7 @@ class JoinOperation:
             return self.progress
         self._update(done="token")
         if not remote:
-            self._refused(
-                "The address of this manager for other machines is not known.", "docker swarm init --advertise-addr"
-            )
+            self._refused("The advertise address of this manager is unknown.", "docker swarm init --advertise-addr")
             return self.progress
         request = join_request(remote, token, self.advertise)
         where = self.target.login
@@ -137,13 +133,16 @@ class JoinOperation:
         self._update(phase=JoinPhase.REFUSED, message=message, hint=hint, engine_error=engine_error)
 
     async def follow(self) -> None:
-        """Watches the join until the node is ready; returns at once for a pending one."""
+        """Waits for the joined node to become ready and get its networks, updating ``progress``.
+
+        Returns after one poll if the machine has not joined yet.
+        """
         if not await self.poll():
             return
         node = await self._ready(self.progress.node_id)
         if node is None:
             message = f"It has joined, but is not ready after {_READY_TIMEOUT:g} s."
-            self._update(phase=JoinPhase.JOINED, message=message, hint="Its row in Nodes says why.")
+            self._update(phase=JoinPhase.JOINED, message=message, hint="See the Nodes view for the reason.")
             return
         self._update(done="ready")
         if await self._networks():
@@ -157,16 +156,18 @@ class JoinOperation:
         )
 
     async def poll(self) -> bool:
-        """Polls the engine's swarm state; returns whether it is a node."""
+        """Polls the engine's swarm state; returns whether the machine has joined."""
         try:
             member = (await self.target.engine.info()).swarm
         except BackendError as error:
-            self._update(node_state="", polled_at=self.clock.time(), message=f"Its engine does not answer: {error}")
+            self._update(node_state="", polled_at=self.clock.time(), message=f"Its engine does not respond: {error}")
             return False
         self._update(node_state=member.state, polled_at=self.clock.time(), node_id=member.node_id)
         if member.state != "active":
             if member.state in ("", "inactive"):
-                self._update(phase=JoinPhase.ENDED, message="It is a plain engine: the attempt has ended.", hint="")
+                self._update(
+                    phase=JoinPhase.ENDED, message="The join attempt has ended; the engine is standalone.", hint=""
+                )
             elif member.state == "error":
                 message = f"{self.target.login} has not joined, and its engine has given up."
                 self._update(phase=JoinPhase.GAVE_UP, message=message, hint="", engine_error=member.error)
@@ -179,7 +180,7 @@ class JoinOperation:
         return True
 
     async def _ready(self, node_id: str) -> Node | None:
-        """Waits until the managers report the node ready; returns ``None`` if they do not in time."""
+        """Waits until the managers report the node as ready; returns ``None`` on timeout."""
         changed = asyncio.Event()
 
         def listen(_: Changes) -> None:
@@ -200,7 +201,9 @@ class JoinOperation:
             unsubscribe()
 
     async def _networks(self) -> bool:
-        """Waits for the swarm's own networks; returns whether they have appeared."""
+        """Waits for ``ingress`` and ``docker_gwbridge`` to appear on the new node; returns ``False`` on timeout or
+        error.
+        """
         deadline = self.clock.monotonic() + _NETWORKS_TIMEOUT
         while True:
             try:
@@ -219,12 +222,15 @@ class JoinOperation:
             await self.clock.sleep(0.3)
 
     async def abort(self) -> Outcome:
-        """Aborts a join that the engine is still attempting, which makes it standalone again."""
+        """Aborts a join that is still in progress, returning the engine to standalone mode."""
         leave = SwarmLeave(options=OptionSet((("force", ("true",)),)))
         outcome = await self.sender.send(leave, self.target.engine, self.target.login)
         if outcome.state is OutcomeState.DONE:
             self._update(
-                phase=JoinPhase.ENDED, message="The attempt was ended: it is a plain engine.", hint="", engine_error=""
+                phase=JoinPhase.ENDED,
+                message="The join was aborted; the engine is standalone.",
+                hint="",
+                engine_error="",
             )
         else:
             self._update(message=outcome.message, hint=outcome.hint)
@@ -232,7 +238,7 @@ class JoinOperation:
 
 
 def join_request(remote: str, token: str, advertise: str = "") -> SwarmJoin:
-    """Creates the request that joins a machine."""
+    """Returns a ``docker swarm join`` request for joining through the manager at ``remote`` (``host:port``)."""
     items = [("token", (token,))]
     if advertise:
         items.append(("advertise-addr", (advertise,)))

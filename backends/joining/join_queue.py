@@ -1,4 +1,7 @@
-"""Machines waiting to join: checked when added, joined concurrently, and kept until the program exits."""
+"""Queue of machines to join to the swarm.
+
+Machines are checked when added, joined concurrently, and kept until the program exits.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ _NO_RESULTS = PreflightResults()
 
 @dataclass(frozen=True, slots=True)
 class JoinCandidate:
-    """Machine that is to join the swarm."""
+    """A machine queued to join the swarm."""
 
     id: int
     text: str
@@ -43,19 +46,27 @@ class JoinCandidate:
 
     @property
     def status(self) -> str:
-        """``asking``, ``ready``, ``mend`` (joins only on confirmation), ``refused``, or the state of its join:
-        ``joining``, ``joined``, ``pending``, ``gave up``, ``failed``, ``ended``."""
+        """The machine's status in the join queue.
+
+        Before the join, it is ``checking``, ``ready``, ``failed checks`` (joining needs confirmation) or ``refused``
+        (it cannot join). Afterwards it is ``joining``, ``joined``, ``pending``, ``gave up``, ``failed`` or ``ended``.
+        """
         if self.progress is not None:
             statuses = {JoinPhase.RUNNING: "joining", JoinPhase.REFUSED: "failed"}
             return statuses.get(self.progress.phase, self.progress.phase.value)
         if self.checking:
-            return "asking"
+            return "checking"
         state = worst(self.checks)
-        return {CheckState.STOP: "refused", CheckState.FAIL: "mend", CheckState.OK: "ready"}.get(state, "asking")
+        return {CheckState.STOP: "refused", CheckState.FAIL: "failed checks", CheckState.OK: "ready"}.get(
+            state, "checking"
+        )
 
 
 class JoinQueue:
-    """Join candidates of one session. ``on_change`` is called after each change; use from one event loop only."""
+    """The machines that the user is adding to the swarm; runs their checks and joins in the background.
+
+    ``on_change`` is called after each change. Use from one event loop only.
+    """
 
     def __init__(
         self, cluster: Cluster, connector: HostConnector, sender: RemoteChangeSender, *, clock: Clock | None = None
@@ -77,7 +88,7 @@ class JoinQueue:
 
     @property
     def pending(self) -> tuple[JoinCandidate, ...]:
-        """Joins without a result, which may still succeed."""
+        """Candidates whose join is still pending and may yet succeed."""
         return tuple(row for row in self.rows if row.status == "pending")
 
     def row(self, id: int) -> JoinCandidate | None:
@@ -89,11 +100,11 @@ class JoinQueue:
 
     @property
     def checking(self) -> tuple[str, ...]:
-        """Logins of the machines that are being checked, as far as known."""
+        """The SSH destinations (``user@host``) of the machines that are currently being checked."""
         return tuple(self._targets[row.id].login for row in self._rows.values() if row.checking)
 
     def add(self, text: str, role: str = "worker") -> int:
-        """Adds a machine, starts checking it and returns its ID; one that is already listed is checked again.
+        """Adds a machine, starts its checks and returns its ID. A machine that is already queued is rechecked.
 
         Raises ``Unreachable`` if ``text`` is not an address.
         """
@@ -110,13 +121,13 @@ class JoinQueue:
         return self._number
 
     def set_role(self, id: int, role: str) -> None:
-        """Sets the role: worker or manager."""
+        """Sets whether a queued machine will join as ``worker`` or ``manager``. Ignored once its join has started."""
         row = self._rows.get(id)
         if row is not None and row.progress is None:
             self._put(replace(row, role=role))
 
     async def remove(self, id: int) -> None:
-        """Removes a machine from the list; a join that was already sent continues there."""
+        """Removes a machine from the queue. A join that was already sent continues on the machine."""
         task = self._tasks.pop(id, None)
         if task is not None:
             task.cancel()
@@ -128,7 +139,7 @@ class JoinQueue:
             await target.close()
 
     def check(self, id: int, *, again: bool = True) -> None:
-        """Checks a machine again. ``again`` is set at the user's request."""
+        """Reruns a machine's checks. With ``again`` (a user-initiated retry), refused logins are tried again."""
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "pending", "gave up"):
             return
@@ -136,7 +147,10 @@ class JoinQueue:
         self._start_task(id, self._run_preflight(id, again))
 
     def join(self, id: int) -> None:
-        """Joins a machine now or as soon as it is ready. Callers must confirm with the user if checks failed."""
+        """Starts joining a machine to the swarm. If its checks failed, callers must first confirm with the user.
+
+        While the checks are still running, this instead toggles whether the machine joins as soon as they pass.
+        """
         row = self._rows.get(id)
         if row is None or row.status in ("joining", "joined", "pending", "gave up"):
             return

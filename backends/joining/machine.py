@@ -1,4 +1,4 @@
-"""Machines that can run commands, locally or over SSH, and the facts they report."""
+"""Runs commands on local or remote machines, and collects their system information."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Machine(Protocol):
 
     @property
     def name(self) -> str:
-        """Display name."""
+        """Name of the machine, as shown to the user."""
 
     @property
     def sudo(self) -> bool:
@@ -30,10 +30,10 @@ class Machine(Protocol):
 
     @property
     def python(self) -> str:
-        """Path of a known Python 3 there; empty where it has to be searched for."""
+        """Path of Python 3 on the machine; empty if unknown."""
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
-        """Runs one shell command to its end. Raises ``BackendError``."""
+        """Runs a shell command and waits for it to exit. Raises ``BackendError``."""
 
     async def start(self, command: str) -> ExecSession:
         """Starts a long-running command without a terminal. Raises ``BackendError``."""
@@ -41,22 +41,22 @@ class Machine(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """Facts that a machine reports about itself; missing ones are empty."""
+    """System information reported by a machine; unavailable fields are empty."""
 
     root: bool = False
     python: str = ""
     """Path of python3."""
     bash: str = ""
     ahead: float | None = None
-    """Seconds by which its clock is ahead of this process's."""
+    """Seconds by which the machine's clock is ahead of the local clock."""
     uncertainty: float = 0.0
     """Maximum error of ``ahead``: half the round trip."""
     missing: tuple[str, ...] = ()
     """Kernel modules that are neither loaded nor available."""
     uplink: str = ""
-    """Its source address on the route to the requested address."""
+    """Source address that the machine uses to reach the ``towards`` address of ``fetch_facts``."""
     tcp: frozenset[int] | None = None
-    """Ports with a listener; ``None`` where that could not be read."""
+    """Listening TCP ports; ``None`` if they could not be read from ``/proc/net``."""
     udp: frozenset[int] | None = None
 
 
@@ -78,7 +78,10 @@ export PATH=$PATH:/sbin:/usr/sbin
 
 
 async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
-    """Reads a machine's facts; ``towards`` is the address whose route is wanted. Raises ``BackendError``."""
+    """Returns a machine's system information and clock offset. Raises ``BackendError``.
+
+    If ``towards`` is an IP address, the result includes the source address that the machine uses to reach it.
+    """
     script = _SCRIPT.replace("MODULES", " ".join(MODULES)).replace("TO", towards if _is_shell_safe(towards) else "")
     done = await machine.run(f"sh -c {shlex.quote(script)}", limit=_TIMEOUT)
     facts = read_facts(done.stdout.decode("utf-8", "replace"))
@@ -93,7 +96,7 @@ async def fetch_facts(machine: Machine, *, towards: str = "") -> Facts:
 
 
 def read_facts(text: str) -> Facts:
-    """Parses the script's output."""
+    """Parses the output of the script run by ``fetch_facts``."""
     lines = [line.partition("=")[::2] for line in text.splitlines() if "=" in line]
     values = dict(lines)
     tcp = _ports(values.get("tcp"))
@@ -110,7 +113,9 @@ def read_facts(text: str) -> Facts:
 
 
 def _ports(text: str | None) -> frozenset[int] | None:
-    """Parses hexadecimal ports from ``/proc/net``; none at all means that the table was unreadable."""
+    """Parses hexadecimal ports from ``/proc/net``. Returns ``None`` if there are none, which means that the table was
+    unreadable.
+    """
     try:
         return frozenset(int(word, 16) for word in (text or "").split()) or None
     except ValueError:
@@ -118,5 +123,5 @@ def _ports(text: str | None) -> frozenset[int] | None:
 
 
 def _is_shell_safe(text: str) -> bool:
-    """Returns whether it is an address that a shell takes literally."""
+    """Returns whether ``text`` is an IP address that needs no shell quoting."""
     return is_address(text) and "%" not in text

@@ -1,4 +1,4 @@
-"""Machines over SSH, sharing connections, prompts and host keys with the swarm's nodes."""
+"""SSH access to machines that are about to join the swarm, using the same connection pool as the swarm's nodes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from backends.transport.ssh import SshTransport
 
 
 class SshHostConnector:
-    """Implements ``backends.joining.connector.HostConnector``."""
+    """``HostConnector`` that reaches joining machines and existing nodes over SSH."""
 
     def __init__(
         self, cluster: Cluster, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool
@@ -31,25 +31,29 @@ class SshHostConnector:
         self._targets: list[SshJoinTarget] = []
 
     def target(self, text: str) -> JoinTarget:
-        """Resolves a machine's address. Raises ``Unreachable``."""
+        """Returns a ``JoinTarget`` for an SSH destination such as ``user@host``, without connecting.
+
+        Raises ``Unreachable`` if ``text`` is not a valid destination.
+        """
         try:
             names.parse_hop(text)
         except ValueError as error:
             raise Unreachable(
-                f"{text!r} is no machine.", hint="user@host, user@host:port, or a Host of ~/.ssh/config"
+                f"{text!r} is not a valid SSH destination.",
+                hint="user@host, user@host:port, or a Host from ~/.ssh/config",
             ) from error
         target = SshJoinTarget(text, self._machines, self._engine_for, self._sudo)
         self._targets.append(target)
         return target
 
     def machine(self, node_id: str) -> Machine | str:
-        """Returns this node's own machine, or another one if its connection is up."""
+        """Returns the ``Machine`` for the local node or a connected node, or else the reason why it is unavailable."""
         snapshot, nodes = self._cluster.snapshot, self._cluster.nodes
         node, own = snapshot.nodes.get(node_id), node_id == snapshot.node_id
         name = node.name if node is not None else "this machine"
         if own and nodes is not None and nodes.local:
             return LocalMachine(name)
-        target = self._machines.first_login() if own else self._machines.target(node_id)
+        target = self._machines.primary_target() if own else self._machines.target(node_id)
         reach = self._machines.reach(node_id)
         if target is None:
             problem = reach.problem if reach is not None else None
@@ -58,7 +62,9 @@ class SshHostConnector:
         return SshMachine(name, self._machines, target, sudo=sudo)
 
     def remember(self, hostname: str, text: str) -> None:
-        """Uses the typed login for the future node, unless it already has an SSH mapping."""
+        """Saves the SSH destination ``text`` as the way to reach node ``hostname``, unless the node already has an SSH
+        mapping.
+        """
         resolver, hop = self._machines.resolver, names.parse_hop(text)
         if hostname and mapping_of(resolver.mappings, hostname)[1] is None:
             mapping = NodeMapping(host=hop.host, user=hop.user, port=hop.port)
@@ -75,7 +81,7 @@ class SshHostConnector:
 
 
 class SshMachine:
-    """Implements ``backends.joining.machine.Machine``."""
+    """``Machine`` that runs its commands over SSH."""
 
     python = ""
 
@@ -91,7 +97,7 @@ class SshMachine:
 
 
 class SshJoinTarget:
-    """Implements ``backends.joining.connector.JoinTarget``."""
+    """``JoinTarget`` for a machine that is about to join the swarm and is reached over SSH."""
 
     def __init__(self, text: str, machines: Machines, engine_for: Callable[[Transport], Engine], sudo: bool) -> None:
         self._text, self._machines = text, machines
@@ -117,7 +123,7 @@ class SshJoinTarget:
         return machine
 
     async def machine(self) -> SshMachine | None:
-        """Returns its shell, once the login has worked."""
+        """Returns a machine for running shell commands, or ``None`` until the login has succeeded."""
         link = self._transport.link
         if link is None or not link.is_connected:
             return None
@@ -132,12 +138,12 @@ class SshJoinTarget:
     async def _resolve(self) -> Resolution:
         hop = names.parse_hop(self._text)
         target = await self._machines.resolver.host(self._text, "as typed")
-        jump_host = self._machines.first_login()
+        jump_host = self._machines.primary_target()
         self._target = target
         targets = [target]
         if jump_host is not None and not target.jump and not target.proxy_command and target.host == hop.host:
             from backends.ssh.resolve import through
 
-            # The swarm itself is reached over SSH: machines beside it may not be reachable from here.
+            # The swarm is reached over SSH, so machines on its network may only be reachable through a jump host.
             targets.append(through(jump_host, target))
         return Resolution(tuple(targets))

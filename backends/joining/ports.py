@@ -1,6 +1,6 @@
-"""Port tests between a machine and the nodes of a swarm, with a listener on each end.
+"""Tests ports between a machine and the swarm's nodes, with a listener on each end.
 
-A timeout proves nothing without a listener, so a test that cannot run has an unknown result, with the reason.
+Without a listener a timeout is inconclusive, so a test that cannot run is reported as unknown, with the reason.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _DATAGRAM_TIMEOUT, _POLL_INTERVAL = 2.4, 0.3
 
 
 class Reachability(StrEnum):
-    """Result of a test."""
+    """Result of a port test."""
 
     YES = "yes"
     NO = "no"
@@ -34,37 +34,36 @@ class Reachability(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """Test of one port in one direction between the machine and one node."""
+    """Test of one port, in one direction, between the joining machine and a swarm node."""
 
     node: str
-    """Name of the node."""
     port: int
     protocol: str
     """``tcp`` or ``udp``."""
     inbound: bool
-    """True from the node to the machine, false for the reverse."""
+    """True if the node connects to the joining machine; false for the opposite direction."""
     result: Reachability
     note: str = ""
-    """Reason of a failure, or of an unknown result."""
+    """Reason for a failed or unknown result."""
 
 
 @dataclass(frozen=True, slots=True)
 class PortEnd:
-    """Machine or node at one end of the tests."""
+    """One side of a port test: either the joining machine or an existing swarm node."""
 
     name: str
     address: str
     machine: Machine | None
     facts: Facts | None = None
     manager_port: int = 0
-    """Its manager port; 0 for a worker."""
+    """The node's swarm management port, usually 2377; 0 for a worker."""
     reason: str = ""
-    """Why ``machine`` is missing."""
+    """Why no commands can be run on this host; relevant only if ``machine`` is ``None``."""
 
 
 @dataclass(frozen=True, slots=True)
 class PortResults:
-    """Results of all tests, and ports of the machine that another program uses."""
+    """Results of all port tests. ``busy`` lists the swarm ports that are already in use on the joining machine."""
 
     probes: tuple[Probe, ...] = ()
     busy: tuple[int, ...] = ()
@@ -92,7 +91,7 @@ async def check_ports(candidate: PortEnd, nodes: Sequence[PortEnd], *, data_port
 
 async def _prober(end: PortEnd) -> Prober:
     if end.machine is None:
-        return Prober(end.reason or "no commands can be run there")
+        return Prober(end.reason or "cannot run commands there")
     return await prober_on(end.machine, end.facts)
 
 
@@ -149,22 +148,26 @@ def _tcp_ports(node: PortEnd) -> tuple[int, ...]:
 
 def _out_tcp(node: PortEnd, port: int, result: str | None, own: Prober) -> Probe:
     if result is None:
-        reason = own.problem or "its address is not known"
+        reason = own.problem or "its address is unknown"
         return Probe(node.name, port, "tcp", False, Reachability.UNKNOWN, reason)
     if result in ("open", "ours"):
         return Probe(node.name, port, "tcp", False, Reachability.YES)
-    note = {"refused": "refused", "silent": "no answer in 3 s"}.get(result, result)
+    note = {"refused": "refused", "timed out": "no response within 3 s"}.get(result, result)
     return Probe(node.name, port, "tcp", False, Reachability.NO, note)
 
 
 def _in_tcp(node: PortEnd, port: int, result: str | None, listening: str, other: Prober) -> Probe:
     if result is None:
-        return Probe(node.name, port, "tcp", True, Reachability.UNKNOWN, other.problem or "it was not tried")
+        return Probe(node.name, port, "tcp", True, Reachability.UNKNOWN, other.problem or "not attempted")
     if result in ("open", "ours"):
         return Probe(node.name, port, "tcp", True, Reachability.YES)
     if result == "refused" and listening != "ok":
-        return Probe(node.name, port, "tcp", True, Reachability.UNKNOWN, listening or "nobody listened there")
-    note = {"refused": "refused although the port is open there", "silent": "no answer in 3 s"}.get(result, result)
+        return Probe(
+            node.name, port, "tcp", True, Reachability.UNKNOWN, listening or "no test listener could be started"
+        )
+    note = {"refused": "refused although the port is open there", "timed out": "no response within 3 s"}.get(
+        result, result
+    )
     return Probe(node.name, port, "tcp", True, Reachability.NO, note)
 
 
@@ -175,13 +178,13 @@ def _udp(node: PortEnd, port: int, inbound: bool, received: bool, listening: str
         return Probe(node.name, port, "udp", inbound, Reachability.UNKNOWN, sender.problem)
     if listening != "ok":
         return Probe(node.name, port, "udp", inbound, Reachability.UNKNOWN, _listen_problem(listening))
-    return Probe(node.name, port, "udp", inbound, Reachability.NO, "sent, nothing arrived")
+    return Probe(node.name, port, "udp", inbound, Reachability.NO, "sent, but not received")
 
 
 def _listen_problem(listening: str) -> str:
     if "in use" in listening:
-        return "the engine uses the port, and only root can listen beside it"
-    return listening or "nobody listened there"
+        return "the engine uses the port, and testing it requires root"
+    return listening or "no test listener could be started"
 
 
 def _unknown(nodes: Iterable[PortEnd], data_port: int, reason: str) -> Iterable[Probe]:
@@ -201,7 +204,7 @@ async def _listen_udp(prober: Prober, nonce: str, udp: Sequence[int]) -> dict[in
 
 
 async def _or_default(work: Awaitable[_Result], default: _Result) -> _Result:
-    """Returns the result, or ``default`` on ``BackendError``."""
+    """Awaits ``work`` and returns its result, or ``default`` if it raises ``BackendError``."""
     try:
         return await work
     except BackendError:

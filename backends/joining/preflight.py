@@ -1,4 +1,4 @@
-"""Checks of a machine before it joins; changes nothing on it."""
+"""Read-only checks of a machine before it joins the swarm."""
 
 from __future__ import annotations
 
@@ -27,9 +27,10 @@ async def run_preflight(
     *,
     again: bool = False,
 ) -> PreflightResults:
-    """Collects all preflight results, and reports each as it arrives. Never raises ``BackendError``.
+    """Checks whether a machine can join the swarm: SSH login, Docker engine, clock and ports.
 
-    ``again`` is set at the user's request, and retries refused logins.
+    Calls ``on_update`` as each result arrives. With ``again`` (a retry by the user), refused logins are tried again.
+    Never raises ``BackendError``.
     """
     results = PreflightResults(login=target.login)
 
@@ -77,27 +78,27 @@ async def run_preflight(
 
 
 def nodes_to_try(snapshot: Snapshot) -> tuple[Node, ...]:
-    """Returns nodes that are up, this one first, then managers."""
+    """Returns up to ``MAX_NODES`` ready nodes for the port tests: the local node first, then managers, then workers."""
     up = [node for node in snapshot.nodes.values() if node.state == "ready"]
     up.sort(key=lambda node: (node.id != snapshot.node_id, node.role != "manager", node.name))
     return tuple(up[:MAX_NODES])
 
 
 def address_of(node: Node) -> str:
-    """Returns the address at which other machines reach a node; empty where it is unknown."""
+    """Returns the address at which other machines reach a node; empty if unknown."""
     manager = reachable_address(node.manager.address) if node.manager is not None else ""
     return manager or reachable_address(node.address)
 
 
 def manager_host(snapshot: Snapshot) -> str:
-    """Returns the address of this manager for other machines; empty where it is unknown."""
+    """Returns the address at which other machines reach this manager; empty if unknown."""
     node = snapshot.nodes.get(snapshot.node_id)
     address = address_of(node) if node is not None else ""
     return address or (reachable_address(snapshot.engine.swarm.node_addr) if snapshot.engine is not None else "")
 
 
 def join_address(snapshot: Snapshot) -> str:
-    """Returns the ``host:port`` at which a machine joins; empty where it is unknown."""
+    """Returns the ``host:port`` to pass to ``docker swarm join``; empty if unknown."""
     node = snapshot.nodes.get(snapshot.node_id)
     host = manager_host(snapshot)
     shown = f"[{host}]" if ":" in host else host

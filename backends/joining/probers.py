@@ -1,4 +1,4 @@
-"""Runs port tests from one end: with the agent if Python is available, else with bash, else not at all."""
+"""Runs port tests on one machine, using ``agent.py`` or else bash. Without Python or bash, the tests are skipped."""
 
 from __future__ import annotations
 
@@ -18,23 +18,26 @@ _ListenResults = dict[str, dict[int, str]]
 
 
 class Prober:
-    """Port tester on one end. This base class cannot test anything, and only gives the reason."""
+    """Runs port tests on one machine. The base class skips all tests and reports the reason."""
 
     def __init__(self, reason: str) -> None:
         self.problem = reason
-        """Why it cannot connect or send; empty if it can."""
+        """Why this prober cannot connect or send; empty if it can."""
 
     async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
-        """Returns ``ok`` by protocol (``tcp``, ``udp``) and port, or the reason why it cannot listen there."""
+        """Starts listening; returns ``ok`` or an error message for each protocol (``tcp``, ``udp``) and port."""
         return {"tcp": dict.fromkeys(tcp, self.problem), "udp": dict.fromkeys(udp, self.problem)}
 
     async def connect(self, to: Sequence[tuple[str, int]]) -> dict[tuple[str, int], str]:
-        """Connects to each; returns ``ours``, ``open``, ``refused``, ``silent`` or the error, and leaves out impossible
-        tests."""
+        """Opens a TCP connection to each (host, port) and returns the results, omitting tests that could not run.
+
+        A result is ``ours`` (the test's own listener answered), ``open``, ``refused``, ``timed out`` or an error
+        message.
+        """
         return {}
 
     async def send(self, to: Sequence[tuple[str, int]], text: str) -> None:
-        """Sends a datagram to each."""
+        """Sends ``text`` as a datagram to each (host, port)."""
 
     async def received(self) -> frozenset[tuple[int, str]]:
         """Returns (port, text) of the datagrams received so far."""
@@ -44,13 +47,13 @@ class Prober:
 
 
 class Bash(Prober):
-    """Tester that connects and sends with bash's own ``/dev/tcp`` and ``/dev/udp``; it cannot listen."""
+    """Prober that connects and sends through bash's ``/dev/tcp`` and ``/dev/udp``. It cannot listen."""
 
     #: Limit in seconds for one connection.
     LIMIT = 3
 
     def __init__(self, machine: Machine, bash: str) -> None:
-        super().__init__("no python3 there to listen with")
+        super().__init__("the port test needs python3 on that machine")
         self._machine, self._bash = machine, bash
         self._why = self.problem
         self.problem = ""
@@ -69,7 +72,7 @@ class Bash(Prober):
         if done.status == 0:
             return "open"
         if done.status == 124:
-            return "silent"
+            return "timed out"
         stderr = done.stderr.decode("utf-8", "replace").strip()
         return "refused" if "refused" in stderr else stderr.rpartition(": ")[2] or f"exit {done.status}"
 
@@ -80,7 +83,10 @@ class Bash(Prober):
 
 
 async def prober_on(machine: Machine, facts: Facts | None) -> Prober:
-    """Returns the best tester available on a machine; never raises ``BackendError``."""
+    """Returns a port tester for a machine: Python-based if possible, else bash-based, else one that skips all tests.
+
+    Never raises ``BackendError``.
+    """
     python = machine.python or (facts.python if facts is not None else "")
     try:
         if python:
@@ -89,7 +95,7 @@ async def prober_on(machine: Machine, facts: Facts | None) -> Prober:
         return Prober(str(error).rstrip("."))
     if facts is not None and facts.bash:
         return Bash(machine, facts.bash)
-    return Prober("neither python3 nor bash is there")
+    return Prober("neither python3 nor bash is installed")
 
 
 #: Timeouts in seconds: for one connection, and for freeing the ports.
@@ -97,14 +103,14 @@ _CONNECT_TIMEOUT, _STOP_TIMEOUT = 3.0, 2.0
 
 
 class AgentClient(Prober):
-    """Tester backed by the Python agent; created by ``start_agent``."""
+    """Prober that sends its requests to ``agent.py`` running on the machine; created by ``start_agent``."""
 
     def __init__(self, session: ExecSession, name: str) -> None:
         super().__init__("")
         self._program = NodeProgram(session, name)
 
     async def request(self, do: str, **values: object) -> dict[str, Any]:
-        """Returns the response to one request. Raises ``TimedOut`` or ``Disconnected``."""
+        """Sends the operation ``do`` to the agent and returns its response. Raises ``TimedOut`` or ``Disconnected``."""
         return await self._program.request(dict[str, Any], do, at="", limit=_CONNECT_TIMEOUT, **values)
 
     async def listen(self, nonce: str, *, tcp: Sequence[int] = (), udp: Sequence[int] = ()) -> _ListenResults:
@@ -121,8 +127,8 @@ class AgentClient(Prober):
         await self.request("send", to=[list(pair) for pair in to], text=text)
 
     async def received(self) -> frozenset[tuple[int, str]]:
-        response = await self.request("told")
-        return frozenset((int(port), str(text)) for port, text in response.get("heard", ()))
+        response = await self.request("received")
+        return frozenset((int(port), str(text)) for port, text in response.get("datagrams", ()))
 
     async def close(self) -> None:
         """Stops the agent and frees its ports."""
@@ -133,7 +139,9 @@ class AgentClient(Prober):
 
 
 async def start_agent(machine: Machine, python: str, *, root: bool) -> AgentClient:
-    """Starts the agent with a Python 3 of the machine. Raises ``BackendError``."""
+    """Starts the port test script ``agent.py`` on a machine, with the interpreter at ``python``. Raises
+    ``BackendError``.
+    """
     source = files("backends.joining").joinpath("agent.py").read_text(encoding="utf-8")
     prefix = "" if root or not machine.sudo else "sudo -n "
     command = f"cd /; exec {prefix}{shlex.quote(python)} -ISuc {shlex.quote(source)}"

@@ -1,4 +1,4 @@
-"""Sends changes to another machine's engine, and records them in the journal like all others."""
+"""Runs Docker commands against another machine's engine, and records them in the journal like any other change."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from backends.errors import BackendError
 
 
 class RemoteChangeSender:
-    """Sends changes; ``context`` is recorded with them in the journal."""
+    """Sends changes to another machine's engine. ``context`` is added to each journal entry."""
 
     def __init__(self, journal: Journal | None, context: str = "", readonly: bool | str = False) -> None:
         self._journal, self._context, self.readonly = journal, context, readonly
 
     async def send(self, request: Request, engine: Engine, where: str = "", *, secret: str = "") -> Outcome:
-        """Compiles a request and sends it to the engine of ``where``; ``secret`` is its standard input.
+        """Translates ``request`` into an API call and sends it to ``engine`` on the host ``where``.
 
-        Failures are returned in the outcome. Raises ``ReadOnly``, and ``OSError`` if the journal cannot be written, in
-        which case nothing was sent.
+        ``secret`` serves as the command's standard input. Failures are reported in the returned ``Outcome``. Raises
+        ``ReadOnly``, or ``OSError`` if the journal cannot be written, in which case nothing was sent.
         """
         environment = CommandEnvironment(api_version=engine.api_version, read_input=lambda: secret.encode())
         try:

@@ -28,7 +28,7 @@ from backends.model.service import (
     UpdateStatus,
     VirtualIP,
 )
-from backends.model.snapshot import EMPTY, Changes, Link, LinkState, Snapshot, Trouble
+from backends.model.snapshot import EMPTY, Changes, Link, LinkState, NetworkCheckFault, Snapshot
 from backends.model.storage import Config, Image, Secret, Stack, Volume
 from backends.model.swarm import ClockOffset, EngineInfo, Swarm, SwarmMembership
 from backends.model.task import Task, TaskAttachment
@@ -61,6 +61,7 @@ __all__ = [
     "Mode",
     "MountSpec",
     "Network",
+    "NetworkCheckFault",
     "Node",
     "Peer",
     "Plugin",
@@ -78,7 +79,6 @@ __all__ = [
     "SwarmMembership",
     "Task",
     "TaskAttachment",
-    "Trouble",
     "UpdateStatus",
     "Value",
     "VirtualIP",

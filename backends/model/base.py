@@ -35,10 +35,10 @@ class Kind(StrEnum):
 
 
 class Key(NamedTuple):
-    """Identity of an object within the whole swarm.
+    """Swarm-wide identity of an object.
 
-    ``id`` is the engine's ID; volumes and images, which exist once per node, are ``"<node id>/<name or id>"``. A
-    stack's id is its name, and so is a compose project's.
+    ``id`` is the ID assigned by the engine. For volumes and images, which exist per node, it is ``"<node id>/<name or
+    id>"``. For stacks and compose projects, it is the name.
     """
 
     kind: Kind

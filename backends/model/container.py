@@ -11,7 +11,7 @@ TASK_LABEL = "com.docker.swarm.task.id"
 
 
 class PortBinding(Value, frozen=True, kw_only=True):
-    """Port of a container; ``host_port`` 0 is exposed but not published."""
+    """A container port. ``host_port`` is 0 if the port is exposed but not published."""
 
     container_port: int
     protocol: str = "tcp"
@@ -23,7 +23,7 @@ class Attachment(Value, frozen=True, kw_only=True):
     """Endpoint of a container on one network."""
 
     network: str
-    """Name of the network, as the listing gives it."""
+    """Network name, as reported in the container list."""
     network_id: str = ""
     endpoint_id: str = ""
     ipv4: str = ""
@@ -39,7 +39,7 @@ RUNNING = frozenset({"running", "paused", "restarting"})
 
 
 class ContainerMount(Value, frozen=True, kw_only=True):
-    """Mount of a container; ``name`` is the volume's, if it is one."""
+    """Mount of a container. ``name`` is set only for volumes."""
 
     type: str = "bind"
     name: str = ""
@@ -54,17 +54,19 @@ class Container(Value, frozen=True, kw_only=True):
     id: str
     name: str = ""
     node_id: str = ""
-    """ID of its swarm node; empty on a standalone engine."""
+    """ID of the container's swarm node; empty on a standalone engine."""
     image: str = ""
     image_id: str = ""
     command: str = ""
     created: float | None = None
     since: float | None = None
-    """When it entered ``state``: exact if known from events, otherwise derived from ``status``."""
+    """Time at which the container entered its current state. Exact if taken from an event; otherwise estimated from the
+    status text, such as ``Up 2 days``.
+    """
     state: str = "created"
-    """``created running paused restarting exited dead removing``."""
+    """``created``, ``running``, ``paused``, ``restarting``, ``exited``, ``dead`` or ``removing``."""
     health: str = ""
-    """``starting``, ``healthy``, ``unhealthy``, or empty without a check."""
+    """``starting``, ``healthy`` or ``unhealthy``; empty if there is no health check."""
     exit_code: int | None = None
     status: str = ""
     """The engine's status text (``Up 2 days (healthy)``), as of the last listing."""
@@ -80,17 +82,17 @@ class Container(Value, frozen=True, kw_only=True):
 
     @property
     def service_id(self) -> str:
-        """ID of the service it runs for, or empty."""
+        """ID of the container's service; empty for a standalone container."""
         return self.labels.get("com.docker.swarm.service.id", "")
 
     @property
     def service_name(self) -> str:
-        """Name of the service it runs for, or empty."""
+        """Name of the container's service; empty for a standalone container."""
         return self.labels.get("com.docker.swarm.service.name", "")
 
     @property
     def task_id(self) -> str:
-        """ID of the task it runs for, or empty."""
+        """ID of the container's task; empty for a standalone container."""
         return self.labels.get(TASK_LABEL, "")
 
     @property
@@ -103,7 +105,7 @@ class Container(Value, frozen=True, kw_only=True):
 
 
 class HealthProbe(Value, frozen=True, kw_only=True):
-    """Run of a container's health check."""
+    """Result of one run of a container's health check."""
 
     start: float | None = None
     end: float | None = None
@@ -118,16 +120,16 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     name: str = ""
     state: str = ""
     error: str = ""
-    """The engine's error if it could not be started."""
+    """The engine's error message if the container failed to start."""
     pid: int = 0
-    """Process ID of its first process on the node; 0 while it does not run."""
+    """Host PID of the container's init process; 0 if it is not running."""
     sandbox_id: str = ""
     sandbox_key: str = ""
-    """Path of its network namespace on the node."""
+    """Path of the container's network namespace on the node."""
     started: float | None = None
     finished: float | None = None
     exit_code: int | None = None
-    """``None`` while it runs."""
+    """``None`` while the container is running."""
     oom_killed: bool = False
     restart_count: int = 0
     image: str = ""
@@ -136,7 +138,7 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     command: tuple[str, ...] = ()
     """Arguments after the entrypoint."""
     user: str = ""
-    """User; empty for the image's default, which is root where the image sets none."""
+    """Empty for the image's default user, which is root if the image sets none."""
     workdir: str = ""
     hostname: str = ""
     env: tuple[str, ...] = ()
@@ -144,7 +146,7 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     open_stdin: bool = False
     stop_signal: str = ""
     stop_timeout: float | None = None
-    """Seconds before it is killed; ``None`` for the engine's default."""
+    """Seconds to wait after the stop signal before killing the container; ``None`` for the engine's default."""
     restart_policy: str = ""
     """``no``, ``always``, ``unless-stopped`` or ``on-failure``."""
     restart_max: int = 0
@@ -152,7 +154,7 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
     health_failing_streak: int = 0
     health_test: tuple[str, ...] = ()
     health_log: tuple[HealthProbe, ...] = ()
-    """Last runs, oldest first; the engine keeps five."""
+    """Most recent health check results, oldest first; the engine keeps five."""
     log_driver: str = ""
     log_options: dict[str, str] = {}
     mounts: tuple[ContainerMount, ...] = ()
@@ -178,5 +180,5 @@ class ContainerDetail(Value, frozen=True, kw_only=True):
 
     @property
     def running(self) -> bool:
-        """True if it has processes."""
+        """True if the container has processes."""
         return self.pid > 0

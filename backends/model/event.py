@@ -1,4 +1,4 @@
-"""Events: those from the engine, derived ones, and markers for gaps."""
+"""Entries of the event log: Docker events, task events that dnet-tui infers, and markers for gaps in the stream."""
 
 from __future__ import annotations
 
@@ -12,33 +12,36 @@ class EventSource(StrEnum):
 
     ENGINE = "engine"
     DERIVED = "derived"
-    """Computed from the difference of two listings (tasks send no events)."""
+    """Inferred by comparing two successive listings, because Docker emits no events for tasks."""
     GAP = "gap"
-    """Marker: events between this one and the previous one may be missing."""
+    """Marks a gap in the event log: events between this entry and the previous one may be missing."""
     STREAM = "stream"
-    """Marker: the stream ended or resumed."""
+    """Marks the point in the event log at which an engine's event stream ended or resumed."""
 
 
 class Event(Value, frozen=True, kw_only=True):
-    """Row of the event list."""
+    """Entry of the event log: a Docker event, an event inferred by dnet-tui, or a marker for a gap in the stream."""
 
     time: float
-    """Time by the clock that stamped it, for comparison with listings of the same engine."""
+    """Timestamp by the originating engine's clock, for comparison with listings from the same engine."""
     time_nano: int = 0
-    """The same in nanoseconds, as the engine reports it, for finding duplicates."""
+    """``time`` in nanoseconds, as reported by the engine; used to detect duplicates."""
     ahead: float = 0.0
-    """Seconds by which that clock is ahead of ours, if known and above the measurement error."""
+    """Seconds by which the originating clock is ahead of the local clock; 0 if unknown or within the measurement error.
+    """
     source: EventSource = EventSource.ENGINE
     scope: str = "local"
     """``local`` or ``swarm``."""
     type: str = ""
-    """``container service node network volume image config secret daemon plugin task``."""
+    """``container``, ``service``, ``node``, ``network``, ``volume``, ``image``, ``config``, ``secret``, ``daemon``,
+    ``plugin`` or ``task``.
+    """
     action: str = ""
-    """Action as the engine names it, including ``exec_create: sh`` and ``health_status: healthy``."""
+    """Action as reported by the engine, including any suffix: ``exec_create: sh``, ``health_status: healthy``."""
     id: str = ""
     name: str = ""
     node_id: str = ""
-    """Node whose engine reported it."""
+    """ID of the node whose engine reported the event."""
     attributes: dict[str, str] = {}
     text: str = ""
     """Description of a derived event or a marker, as a sentence fragment."""
@@ -47,10 +50,10 @@ class Event(Value, frozen=True, kw_only=True):
 
     @property
     def at(self) -> float:
-        """Time by our clock, for display and for ages."""
+        """Timestamp by the local clock, for display and for computing ages."""
         return self.time - self.ahead
 
     @property
     def order(self) -> int:
-        """``at`` in nanoseconds, the sort order of events of all nodes."""
+        """``at`` in nanoseconds; the sort key for events across nodes."""
         return (self.time_nano or int(self.time * 1e9)) - int(self.ahead * 1e9)

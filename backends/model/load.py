@@ -21,29 +21,29 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Resource usage of a container, or the sum of several. Rates are bytes per second."""
 
     cpu: float = 0.0
-    """Percent of one core."""
+    """CPU usage in percent of one core."""
     memory: int = 0
-    """Bytes without the file cache."""
+    """Memory usage in bytes, excluding the page cache."""
     memory_limit: int = 0
-    """0 if unlimited."""
+    """Memory limit in bytes; 0 if unlimited."""
     cpu_limit: float = 0.0
-    """Percent of one core; 0 if unlimited."""
+    """CPU limit in percent of one core; 0 if unlimited."""
     received: float = 0.0
-    """Negative if the network counters are not accessible."""
+    """Bytes per second received; negative if the network counters are not accessible."""
     sent: float = 0.0
     read: float = 0.0
     written: float = 0.0
     processes: int = 0
     throttled: float = 0.0
-    """Fraction of time throttled by its CPU limit."""
+    """Fraction of time spent throttled by the CPU limit."""
     killed: int = 0
-    """Number of OOM-killed processes since it started."""
+    """Number of processes OOM-killed since the container started."""
     partial: bool = False
-    """True if parts of a sum are unknown, so the real value is higher."""
+    """True if this is a sum with some values missing, so the real total is higher."""
 
     @property
     def network(self) -> float:
-        """Bytes per second received and sent; negative if not accessible."""
+        """Bytes per second received and sent; negative if the network counters could not be read."""
         return self.received + self.sent
 
     @property
@@ -53,17 +53,20 @@ class Load(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     @property
     def is_active(self) -> bool:
-        """True if any rate is above 0. Such rates must be recomputed when the container goes idle."""
+        """True if the CPU, throttling, network or disk rate is above zero.
+
+        Such rates must be recomputed even if the container's counters have not changed, so that they drop to zero.
+        """
         return self.cpu > 0 or self.throttled > 0 or self.network > 0 or self.disk > 0
 
     @property
     def cpu_pressure(self) -> bool:
-        """True if it is throttled or near its CPU limit."""
+        """True if the container is throttled or near its CPU limit."""
         return self.throttled >= 0.1 or (self.cpu_limit > 0 and self.cpu >= NEAR_LIMIT * self.cpu_limit)
 
     @property
     def memory_pressure(self) -> bool:
-        """True if it is near its memory limit."""
+        """True if memory usage is near the limit."""
         return self.memory_limit > 0 and self.memory >= NEAR_LIMIT * self.memory_limit
 
     @property
@@ -75,7 +78,7 @@ pack, unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(Load).d
 
 
 class PackedLoads(Mapping[str, Load]):
-    """Loads by name, stored packed. As objects, 10,000 containers would use 2 MB more."""
+    """Read-only mapping that stores its ``Load`` values as MessagePack, which saves 2 MB per 10,000 containers."""
 
     __slots__ = ("packed",)
 
@@ -96,29 +99,30 @@ class PackedLoads(Mapping[str, Load]):
 
 
 class NodeLoad(msgspec.Struct, frozen=True, kw_only=True):
-    """Load of a node and its containers, as its watcher last read it."""
+    """The latest metrics of a node and its containers."""
 
     containers: Mapping[str, Load] = MappingProxyType({})
-    """By the first ``ID_LENGTH`` digits of their IDs."""
-    short: tuple[str, ...] = ()
-    """Containers that are near their memory limit, heavily throttled, or had a process OOM-killed."""
+    """Keyed by the first ``ID_LENGTH`` digits of the container ID."""
+    under_pressure: tuple[str, ...] = ()
+    """Containers that are short of resources: near their memory limit, heavily throttled, or hit by an OOM kill."""
     cpu: float = 0.0
-    """Percent of one core, for all processes on the node."""
+    """CPU usage of all processes on the node, in percent of one core."""
     cores: int = 0
     memory: int = 0
     memory_used: int = 0
     disk: int = 0
-    """Size of the file system with Docker's data, or with containerd's images if that is fuller; 0 if unknown."""
+    """Size of Docker's data file system, or of containerd's image file system if that is fuller; 0 if unknown."""
     disk_free: int = 0
     at: float = 0.0
     """Sample time in seconds since the epoch; 0 until there are metrics."""
-    every: float = 0.0
+    interval: float = 0.0
     """Seconds between samples."""
     cost: float = 0.0
     """CPU cost of sampling on the node, in percent of one core."""
-    by: str = ""
-    """The collector: ``python``, ``awk`` or ``docker`` (the stats API)."""
-    hidden: bool = False
+    collector: str = ""
+    """How the metrics are collected: by a ``python`` or ``awk`` script on the node, or from the ``docker`` stats API.
+    """
+    network_hidden: bool = False
     """True if the containers' network counters are not accessible."""
     problem: str = ""
     """Why there are no metrics, as a sentence fragment."""

@@ -1,4 +1,4 @@
-"""Networks with their address plan and, where inspected, their endpoints."""
+"""Networks, their IPAM configuration and, if inspected, their endpoints."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Ipam(Value, frozen=True, kw_only=True):
 
 
 class Peer(Value, frozen=True, kw_only=True):
-    """Node that takes part in an overlay, as this engine's gossip knows it."""
+    """A node that participates in an overlay, as known to this engine through gossip."""
 
     name: str
     address: str
@@ -38,18 +38,18 @@ class Endpoint(Value, frozen=True, kw_only=True):
     endpoint_id: str = ""
     mac: str = ""
     ipv4: str = ""
-    """CIDR form."""
+    """IPv4 address in CIDR form."""
     ipv6: str = ""
     node_id: str = ""
 
 
 class Network(Value, frozen=True, kw_only=True):
-    """Network of the swarm or of one node."""
+    """A swarm-scoped or node-local network."""
 
     id: str
     name: str = ""
     node_id: str = ""
-    """Node of a local network; empty for networks of the whole swarm."""
+    """ID of the node that owns a local network; empty for swarm-scoped networks."""
     driver: str = ""
     scope: str = "local"
     """``swarm``, ``global`` or ``local``."""
@@ -65,7 +65,7 @@ class Network(Value, frozen=True, kw_only=True):
     peers: tuple[Peer, ...] = ()
     endpoints: tuple[Endpoint, ...] = ()
     inspected: bool = False
-    """True if ``endpoints`` and ``peers`` were requested; a listing lacks them."""
+    """True if ``endpoints`` and ``peers`` were fetched; the network list does not include them."""
     created: float | None = None
 
     @property
@@ -78,7 +78,6 @@ class Network(Value, frozen=True, kw_only=True):
 
     @property
     def is_swarm(self) -> bool:
-        """True for a network of the whole swarm."""
         return self.scope == "swarm"
 
     @property

@@ -6,7 +6,7 @@ from backends.model.base import Key, Kind, Value
 
 
 class ManagerStatus(Value, frozen=True, kw_only=True):
-    """State of a manager in raft."""
+    """Raft status of a manager."""
 
     leader: bool = False
     reachability: str = "unknown"
@@ -16,7 +16,7 @@ class ManagerStatus(Value, frozen=True, kw_only=True):
 
     @property
     def port(self) -> int:
-        """Its Raft port; 2377 if unknown."""
+        """The manager's Raft port; 2377 if unknown."""
         port = self.address.rpartition(":")[2]
         return int(port) if port.isdecimal() and port != "0" else 2377
 
@@ -29,7 +29,7 @@ class Plugin(Value, frozen=True, kw_only=True):
 
 
 class Node(Value, frozen=True, kw_only=True):
-    """Machine of the swarm, as a manager sees it (``GET /nodes``)."""
+    """A swarm node, as reported by a manager (``GET /nodes``)."""
 
     id: str
     version: int = 0
@@ -49,7 +49,7 @@ class Node(Value, frozen=True, kw_only=True):
     nano_cpus: int = 0
     memory: int = 0
     generic: tuple[tuple[str, int], ...] = ()
-    """(kind, count) of its generic resources."""
+    """(kind, count) for each of the node's generic resources."""
     labels: dict[str, str] = {}
     engine_labels: dict[str, str] = {}
     plugins: tuple[Plugin, ...] = ()

@@ -17,7 +17,7 @@ class Mode(StrEnum):
 
     @property
     def is_global(self) -> bool:
-        """True for one task per node."""
+        """True if the mode runs one task per node."""
         return self in (Mode.GLOBAL, Mode.GLOBAL_JOB)
 
 
@@ -55,11 +55,11 @@ class MountSpec(Value, frozen=True, kw_only=True):
     driver: str = ""
     """Driver of the volume; empty for the default."""
     filesystem: str = ""
-    """The driver's option ``type``, such as ``nfs``."""
+    """The volume driver's ``type`` option, such as ``nfs``."""
 
 
 class Resources(Value, frozen=True, kw_only=True):
-    """Limits and reservations; 0 is none. CPU in billionths of a core, memory in bytes."""
+    """Resource limits and reservations; 0 means unset. CPU is in billionths of a core, memory in bytes."""
 
     limit_cpu: int = 0
     limit_memory: int = 0
@@ -71,7 +71,7 @@ class Resources(Value, frozen=True, kw_only=True):
 
 
 class RestartPolicy(Value, frozen=True, kw_only=True):
-    """Restart policy of tasks; delays in seconds, ``max_attempts`` 0 is no limit."""
+    """Restart policy of tasks. Delays are in seconds; a ``max_attempts`` of 0 means unlimited."""
 
     condition: str = "any"
     delay: float = 5.0
@@ -80,7 +80,7 @@ class RestartPolicy(Value, frozen=True, kw_only=True):
 
 
 class RolloutConfig(Value, frozen=True, kw_only=True):
-    """Settings of an update or a rollback; delays in seconds, ``parallelism`` 0 is all at once."""
+    """Settings of an update or rollback. Delays are in seconds; a ``parallelism`` of 0 updates all tasks at once."""
 
     parallelism: int = 1
     delay: float = 0.0
@@ -91,7 +91,7 @@ class RolloutConfig(Value, frozen=True, kw_only=True):
 
 
 class Healthcheck(Value, frozen=True, kw_only=True):
-    """Health check of the container, if the service sets one; times in seconds, 0 is inherited."""
+    """A service's health check override. Times are in seconds; 0 inherits the image's value."""
 
     test: tuple[str, ...] = ()
     interval: float = 0.0
@@ -101,8 +101,11 @@ class Healthcheck(Value, frozen=True, kw_only=True):
 
 
 class UpdateStatus(Value, frozen=True, kw_only=True):
-    """State of the last rollout. ``state`` is the engine's: ``updating``, ``paused``, ``completed``,
-    ``rollback_started``, ``rollback_paused``, ``rollback_completed``."""
+    """Status of the last rollout.
+
+    ``state`` is reported by the engine: ``updating``, ``paused``, ``completed``, ``rollback_started``,
+    ``rollback_paused`` or ``rollback_completed``.
+    """
 
     state: str
     message: str = ""
@@ -111,19 +114,19 @@ class UpdateStatus(Value, frozen=True, kw_only=True):
 
 
 class Service(Value, frozen=True, kw_only=True):
-    """Service with its counts (``GET /services?status=true``)."""
+    """A service with its task counts (``GET /services?status=true``)."""
 
     id: str
     version: int = 0
     name: str = ""
     image: str = ""
-    """Whole reference, digest included."""
+    """Full image reference, including the digest."""
     mode: Mode = Mode.REPLICATED
     replicas: int | None = None
-    """Replicas of the spec (replicated and replicated-job); ``None`` for global modes."""
+    """Replica count in the spec (replicated and replicated-job); ``None`` for global modes."""
     running: int = 0
     desired: int = 0
-    """``running`` and ``desired`` are the engine's own counts (``ServiceStatus``)."""
+    """Desired number of tasks. Like ``running``, it is counted by the engine (``ServiceStatus``)."""
     completed: int = 0
     """Completed tasks of a job."""
     has_counts: bool = False
@@ -163,10 +166,10 @@ class Service(Value, frozen=True, kw_only=True):
     log_driver: str = ""
     update: UpdateStatus | None = None
     previous_image: str = ""
-    """Image of the spec before the last change; empty where there is none."""
+    """Image of the previous spec; empty if there is none."""
     force_update: int = 0
     iteration: int = 0
-    """The current run of a job: every update starts another one."""
+    """Number of a job's current run; every update starts a new run."""
     created: float | None = None
     updated: float | None = None
 
@@ -176,15 +179,15 @@ class Service(Value, frozen=True, kw_only=True):
 
     @property
     def stack(self) -> str:
-        """Stack it belongs to, or empty."""
+        """Name of the service's stack, or empty."""
         return self.labels.get(STACK_LABEL, "")
 
     @property
     def is_rolled_back(self) -> bool:
-        """True if its previous spec is one that a rollback has undone, or is undoing."""
+        """True if the service's last update was rolled back, even if the rollback is still running or is paused."""
         return self.update is not None and self.update.state.startswith("rollback_")
 
     @property
     def is_job(self) -> bool:
-        """True if its tasks run to completion."""
+        """True if the service is a job, whose tasks run to completion."""
         return self.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB)

@@ -27,10 +27,10 @@ class LinkState(StrEnum):
     CONNECTING = "connecting"
     LIVE = "live"
     STALE = "stale"
-    """Responded earlier but no longer does; the state shown is as of ``since``."""
+    """The engine has stopped responding; the data shown dates from ``Link.since``."""
     DENIED = "denied"
     UNREACHABLE = "unreachable"
-    """Has never responded in this session."""
+    """The engine has never responded in this session."""
 
 
 class Link(Value, frozen=True, kw_only=True):
@@ -41,13 +41,13 @@ class Link(Value, frozen=True, kw_only=True):
     node_id: str = ""
     state: LinkState = LinkState.CONNECTING
     since: float = 0.0
-    """Start of this state."""
+    """Time at which the connection entered its current state."""
     fresh: float = 0.0
-    """Time of the engine's last sign of life."""
+    """Time at which data was last received from the engine."""
     problem: str = ""
-    """Reason why it is not live, as one sentence."""
+    """One-sentence description of the connection error."""
     hint: str = ""
-    """Advice for the user."""
+    """Advice on how to fix the connection error."""
     attempt: int = 0
     next_try: float | None = None
 
@@ -56,11 +56,11 @@ def _none(_: type[_T]) -> Mapping[str, _T]:
     return MappingProxyType({})
 
 
-class Trouble(Value, frozen=True, kw_only=True):
+class NetworkCheckFault(Value, frozen=True, kw_only=True):
     """A fault on a node or between nodes, found by a network check."""
 
     name: str
-    """The node, or both ends of a path."""
+    """Name of the affected node, or of both nodes if the fault is between two."""
     message: str
     severe: bool = True
     since: float = 0.0
@@ -68,21 +68,22 @@ class Trouble(Value, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, eq=False, kw_only=True)
 class Snapshot:
-    """All known objects, keyed by ``Key.id`` per kind. Compared by identity; replaced, never changed."""
+    """All known objects, keyed by ``Key.id`` per kind. Immutable, and compared by identity."""
 
     taken: float = 0.0
     link: Link = field(default_factory=lambda: Link(endpoint=""))
-    """Connection to the primary engine."""
+    """Connection to the primary engine, the one that dnet-tui was started on."""
     links: Mapping[str, Link] = field(default_factory=lambda: _none(Link))
     """Connections to engines of other nodes by node ID."""
     engine: EngineInfo | None = None
     engines: Mapping[str, EngineInfo] = field(default_factory=lambda: _none(EngineInfo))
-    """Info of the engines of other nodes, by node ID."""
+    """``docker info`` of each node's engine by node ID, except for the engine that dnet-tui was started on."""
     clocks: Mapping[str, ClockOffset] = field(default_factory=lambda: _none(ClockOffset))
     """Clock offsets of the engines that responded, by node ID (an empty ID on a standalone engine)."""
     swarm: Swarm | None = None
     manager_problem: str = ""
-    """Reason why the swarm's own objects cannot be read or are old: a worker, no quorum, locked; else empty."""
+    """Why swarm objects are unavailable or stale (the node is a worker, has no quorum or is locked); empty otherwise.
+    """
     nodes: Mapping[str, Node] = field(default_factory=lambda: _none(Node))
     services: Mapping[str, Service] = field(default_factory=lambda: _none(Service))
     tasks: Mapping[str, Task] = field(default_factory=lambda: _none(Task))
@@ -93,29 +94,28 @@ class Snapshot:
     configs: Mapping[str, Config] = field(default_factory=lambda: _none(Config))
     secrets: Mapping[str, Secret] = field(default_factory=lambda: _none(Secret))
     stacks: Mapping[str, Stack] = field(default_factory=lambda: _none(Stack))
-    """Derived from labels by the fold."""
+    """Stacks by name, derived from the objects' stack labels."""
     load: Mapping[str, NodeLoad] = field(default_factory=lambda: _none(NodeLoad))
     """Latest metrics of nodes and their containers, by node ID."""
     killed: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
     """Time of the last OOM kill, by service ID, or by container ID for standalone containers."""
-    examined: tuple[Trouble, ...] = ()
-    """Faults from the last check of all networks."""
+    network_faults: tuple[NetworkCheckFault, ...] = ()
+    """Faults found by the most recent health check of the swarm's networks."""
     listed: Mapping[Kind, float] = field(default_factory=lambda: MappingProxyType({}))
-    """Time of the last full listing of each kind; a missing kind was never requested."""
+    """Time at which all objects of each kind were last fetched. Kinds that were never requested are absent."""
     tasks_of: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
     """Time of the last listing of a service's tasks, by service ID."""
     listed_on: Mapping[tuple[Kind, str], float] = field(default_factory=lambda: MappingProxyType({}))
-    """Time of the last full listing of a node-local kind, by (kind, node ID)."""
+    """Time at which a node's objects of one kind, such as its containers, were last fetched, by (kind, node ID)."""
     as_of: Mapping[Key, float] = field(default_factory=lambda: MappingProxyType({}))
-    """Time of an object's last individual update, from an event or a partial listing, if later than the last full
-    listing.
+    """Time of each object's last update from an event or partial listing, if later than the last full listing.
 
     Removed objects stay here until the next full listing, so that a response still in flight does not resurrect them.
     """
 
     @property
     def node_id(self) -> str:
-        """ID of this node in the swarm, or empty."""
+        """Swarm node ID of the primary engine; empty outside a swarm."""
         return self.engine.swarm.node_id if self.engine else ""
 
     def node_name(self, node_id: str) -> str:
@@ -127,12 +127,12 @@ class Snapshot:
 
     @property
     def is_manager(self) -> bool:
-        """True if this engine is a manager of an active swarm."""
+        """True if the primary engine is a manager of an active swarm."""
         return bool(self.engine and self.engine.swarm.control_available)
 
     @property
     def in_swarm(self) -> bool:
-        """True if this engine takes part in a swarm."""
+        """True if the primary engine is a swarm member."""
         return bool(self.engine and self.engine.swarm.state not in ("", "inactive"))
 
 
@@ -147,15 +147,15 @@ class Changes:
     keys: frozenset[Key] = frozenset()
     """Objects that were added, changed or removed."""
     kinds: frozenset[Kind] = frozenset()
-    """Kinds of which any object changed, or that were listed for the first time."""
+    """Kinds that have a changed object or were listed for the first time."""
     links: bool = False
-    """True if a link, the engine's info or ``manager_problem`` changed."""
+    """True if the state of an engine connection, the engine's info or ``manager_problem`` changed."""
     events: int = 0
     """Number of events added to the event log."""
     load: bool = False
     """True if new CPU, memory, network or disk metrics arrived."""
     traffic: bool = False
-    """True if connections were opened or closed."""
+    """True if network connections between containers were opened or closed."""
 
     def __bool__(self) -> bool:
         return bool(self.keys or self.kinds or self.links or self.events or self.load or self.traffic)

@@ -6,7 +6,7 @@ from backends.model.base import STACK_LABEL, Key, Kind, Value
 
 
 class Volume(Value, frozen=True, kw_only=True):
-    """Volume of one node. ``size`` is -1 unless it was requested, which is expensive."""
+    """A volume on one node. ``size`` is -1 unless explicitly fetched, since computing it is expensive."""
 
     name: str
     node_id: str = ""
@@ -20,7 +20,7 @@ class Volume(Value, frozen=True, kw_only=True):
 
     @property
     def id(self) -> str:
-        """Unique in the swarm: node and name."""
+        """Swarm-wide unique ID, composed of the node ID and the volume name."""
         return f"{self.node_id}/{self.name}"
 
     @property
@@ -29,26 +29,26 @@ class Volume(Value, frozen=True, kw_only=True):
 
 
 class Image(Value, frozen=True, kw_only=True):
-    """Image of one node."""
+    """An image stored on one node."""
 
     image_id: str
     node_id: str = ""
     tags: tuple[str, ...] = ()
-    """The containerd image store also lists what was pulled by digest here: ``app:1@sha256:…``."""
+    """Image tags. With the containerd image store, these include references pulled by digest: ``app:1@sha256:…``."""
     digests: tuple[str, ...] = ()
     ancestors: tuple[str, ...] = ()
-    """IDs of the images that it was built on, its parent first. Those without a name are not listed themselves."""
+    """IDs of the ancestor images, parent first. Untagged ancestors do not appear in the image list themselves."""
     ancestor_missing: bool = False
-    """True where the oldest of them has a parent that was removed, which the containerd store allows."""
+    """True if the parent of the oldest ancestor was removed, which the containerd store allows."""
     size: int = 0
     labels: dict[str, str] = {}
     created: float | None = None
     platforms: tuple[str, ...] | None = None
-    """Platforms whose content is present, such as ``linux/arm/v7``; ``None`` unless a plan has read them."""
+    """Platforms stored locally, such as ``linux/arm/v7``; ``None`` unless they were fetched to plan a change."""
 
     @property
     def id(self) -> str:
-        """Unique in the swarm: node and image ID."""
+        """Swarm-wide unique ID, composed of the node ID and the image ID."""
         return f"{self.node_id}/{self.image_id}"
 
     @property
@@ -62,13 +62,13 @@ class Image(Value, frozen=True, kw_only=True):
 
     @property
     def moving_tag(self) -> str:
-        """The first tag without its digest, under which a registry may have a newer image; empty without one."""
+        """The first tag with its digest stripped, used to check the registry for a newer image; empty if untagged."""
         names = (tag.partition("@")[0] for tag in self.tags)
         return next((name for name in names if ":" in name.rpartition("/")[2]), "")
 
 
 class Config(Value, frozen=True, kw_only=True):
-    """Config of the swarm (its data is read only on request)."""
+    """A swarm config. Its data is fetched only on demand."""
 
     id: str
     version: int = 0
@@ -89,7 +89,7 @@ class Config(Value, frozen=True, kw_only=True):
 
 
 class Secret(Value, frozen=True, kw_only=True):
-    """Secret of the swarm; the engine never returns its data."""
+    """A swarm secret. The engine never returns its data."""
 
     id: str
     version: int = 0
@@ -110,7 +110,7 @@ class Secret(Value, frozen=True, kw_only=True):
 
 
 class Stack(Value, frozen=True, kw_only=True):
-    """Stack: the objects with the same ``com.docker.stack.namespace``; their IDs, sorted."""
+    """A stack: the sorted IDs of the objects that share a ``com.docker.stack.namespace`` label."""
 
     name: str
     services: tuple[str, ...] = ()
@@ -118,7 +118,7 @@ class Stack(Value, frozen=True, kw_only=True):
     configs: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
     created: float | None = None
-    """Oldest creation time of its services."""
+    """Creation time of the stack's oldest service."""
 
     @property
     def id(self) -> str:

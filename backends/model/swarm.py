@@ -11,7 +11,7 @@ class ClockOffset(Value, frozen=True, kw_only=True):
     ahead: float
     """Seconds by which the engine's clock is ahead of ours; negative if it is behind."""
     error: float
-    """At least half of the round trip of the measurement."""
+    """Maximum measurement error; at least half the round-trip time."""
     at: float
     """Time of the measurement, by our clock."""
 
@@ -40,7 +40,7 @@ class Swarm(Value, frozen=True, kw_only=True):
     autolock: bool = False
     root_rotation: bool = False
     ca_expires: float | None = None
-    """End of the root certificate's validity, where it could be read."""
+    """Expiry time of the root certificate; ``None`` if it could not be read."""
 
     @property
     def key(self) -> Key:
@@ -48,7 +48,7 @@ class Swarm(Value, frozen=True, kw_only=True):
 
 
 class SwarmMembership(Value, frozen=True, kw_only=True):
-    """Membership of an engine, as it sees it itself: the ``Swarm`` part of ``GET /info``."""
+    """An engine's own view of its swarm membership: the ``Swarm`` part of ``GET /info``."""
 
     node_id: str = ""
     node_addr: str = ""
@@ -56,7 +56,9 @@ class SwarmMembership(Value, frozen=True, kw_only=True):
     """``inactive``, ``pending``, ``active``, ``error`` or ``locked``."""
     control_available: bool = False
     error: str = ""
-    """Set without quorum, although ``control_available`` stays true (measured, engines 20.10 and 28.5)."""
+    """Set when the swarm has no quorum, even though ``control_available`` stays true (observed on engines 20.10 and
+    28.5).
+    """
     managers: int = 0
     nodes: int = 0
     cluster_id: str = ""
@@ -83,7 +85,7 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     root_dir: str = ""
     storage_driver: str = ""
     containerd_store: bool = False
-    """True where containerd keeps the images, in its own root directory."""
+    """True if the engine uses the containerd image store, which has its own root directory."""
     logging_driver: str = ""
     cgroup_driver: str = ""
     cgroup_version: str = ""
@@ -126,7 +128,7 @@ class EngineInfo(Value, frozen=True, kw_only=True):
     utc_offset: float = 0.0
     """Seconds by which the engine's time zone is ahead of UTC."""
     clock: ClockOffset | None = None
-    """Offset of that clock from ours; ``None`` if it was not measured."""
+    """Offset of the engine's clock from the local clock; ``None`` if it was not measured."""
     swarm: SwarmMembership = SwarmMembership()
 
     @property

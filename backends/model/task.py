@@ -1,4 +1,4 @@
-"""Tasks: one slot of a service on one node, now or in the past."""
+"""Swarm tasks: the current and past instances of a service's replicas."""
 
 from __future__ import annotations
 
@@ -25,33 +25,33 @@ class TaskAttachment(Value, frozen=True, kw_only=True):
 
 
 class Task(Value, frozen=True, kw_only=True):
-    """Task (``GET /tasks``). Tasks send no events: their changes are derived from two listings."""
+    """A swarm task (``GET /tasks``). Tasks emit no events, so changes are detected by comparing successive listings."""
 
     id: str
     version: int = 0
     service_id: str = ""
     node_id: str = ""
     slot: int = 0
-    """0 for tasks of global services."""
+    """Replica number within the service; 0 for tasks of global services."""
     iteration: int = 0
-    """The run of its job."""
+    """The job iteration that the task belongs to."""
     state: str = "new"
     desired_state: str = "running"
     message: str = ""
     error: str = ""
-    """Whole error text of the engine."""
+    """The engine's full error message."""
     container_id: str = ""
     exit_code: int | None = None
     pid: int = 0
     image: str = ""
     networks: tuple[TaskAttachment, ...] = ()
     resources: Resources | None = None
-    """Resources of its own spec, which may be older than the service's; ``None`` if unknown."""
+    """Resources in the task's own spec, which may be older than the service's; ``None`` if unknown."""
     labels: dict[str, str] = {}
     created: float | None = None
     updated: float | None = None
     since: float | None = None
-    """When it entered its state (``Status.Timestamp``)."""
+    """Time at which the task entered its current state (``Status.Timestamp``)."""
 
     @property
     def key(self) -> Key:
@@ -59,15 +59,16 @@ class Task(Value, frozen=True, kw_only=True):
 
     @property
     def is_over(self) -> bool:
-        """True if it has ended, or is only kept as history."""
+        """True if the task has ended or is kept only as history."""
         return self.state in ENDED
 
     @property
     def holds_resources(self) -> bool:
-        """True if it holds resources and ports of its node: until it has ended, whatever its desired state."""
+        """True if the task still occupies resources and ports on its node. It does so until it ends, regardless of its
+        desired state.
+        """
         return self.state in HOLDING
 
     @property
     def failed(self) -> bool:
-        """True if it ended with a failure."""
         return self.state in ("failed", "rejected", "orphaned")

@@ -1,1 +1,1 @@
-"""DNS names that a container can use: what its resolver returns, compared with the swarm's state."""
+"""Resolves the DNS names available to a container and compares the answers with the swarm's state."""

@@ -24,7 +24,7 @@ _VIRTUAL = frozenset({FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, F
 
 
 class NameState(IntEnum):
-    """Result of a comparison, worst first."""
+    """Result of comparing a name's DNS answers with the expected addresses; ordered worst first."""
 
     WRONG = 0
     WARNING = 1
@@ -32,24 +32,34 @@ class NameState(IntEnum):
     UNKNOWN = 3
     OK = 4
     IDLE = 5
-    """It has no running tasks, and this container does not use it."""
+    """The name belongs to a service without running tasks.
+
+    This is harmless, because the configuration of the container being checked does not mention that service.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class NameComparison:
-    """A service, container or host, with the answers for all its names."""
+    """A service, container or host, with the DNS answers for all its names."""
 
     entry: NameEntry
     state: NameState
     answers: tuple[responses.LookupResult, ...] = ()
     fault: NetworkFault | None = None
     addresses: ExpectedAddresses | None = None
-    """Expected addresses on the network that the answer belongs to."""
+    """The addresses that DNS should return.
+
+    If ``entry`` is on several networks, these are from the one that the answers belong to; if they belong to none, from
+    the first.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Comparer:
-    """Checks one container's DNS answers. ``rules`` are the passively detected faults."""
+    """Compares one container's DNS answers with the swarm's state.
+
+    ``rules`` holds the faults already found in the nodes' network state, which may explain a wrong answer.
+    """
 
     view: NetworkState
     end: TraceEnd
@@ -59,7 +69,10 @@ class Comparer:
     def compare(
         self, entries: Sequence[NameEntry], named: Mapping[str, responses.LookupResult]
     ) -> tuple[NameComparison, ...]:
-        """Returns a comparison per entry: problems first, then the names that the container refers to."""
+        """Compares each entry's expected addresses with its DNS answers, which ``named`` holds by DNS name.
+
+        Entries with problems come first in the result, then those that the container's configuration mentions.
+        """
         owners: dict[str, list[NameEntry]] = {}
         for entry in entries:
             for name in entry.query_names:
@@ -84,7 +97,10 @@ class Comparer:
         return NameComparison(entry, state, results, fault, expected)
 
     def _balancer_fault(self, entry: NameEntry, addresses: ExpectedAddresses) -> NetworkFault | None:
-        """Returns the fault, if any, of the local load balancer for this name."""
+        """Returns an already detected IPVS fault that breaks the virtual IP of ``entry``; ``None`` if there is none.
+
+        Only faults on the node where the DNS lookup ran are considered.
+        """
         node = self.view.name(self.endpoint.node_id)
         for fault in self.rules:
             applies = fault.where.node == node and fault.where.target in ("", entry.name)
@@ -99,8 +115,8 @@ class Comparer:
             return NameState.UNKNOWN, None
         if entry.key is None:
             return self._outside(entry, answer)
-        got, settled = set(answer.addresses), any(place.tasks for place in entry.networks)
-        if not got:
+        resolved, settled = set(answer.addresses), any(place.tasks for place in entry.networks)
+        if not resolved:
             if entry.networks and not settled and answer.result == "no such name":
                 return self._idle(entry)
             return NameState.WRONG, self._diagnose(entry, answer)
@@ -108,7 +124,7 @@ class Comparer:
         expected = {place.virtual_ip for place in entry.networks if place.virtual_ip and not direct}
         listed = [place for place in entry.networks if direct or not place.virtual_ip]
         expected |= {address for place in listed for address in (*place.tasks, *place.changing)}
-        if unexpected := got - expected:
+        if unexpected := resolved - expected:
             others = [other for other in owners[answer.name.lower()] if other is not entry]
             theirs = {a for other in others for place in other.networks for a in (place.virtual_ip, *place.tasks)}
             if unexpected <= theirs:
@@ -116,55 +132,55 @@ class Comparer:
                 return (NameState.WARNING, self._shared(entry, answer, others)) if used else (NameState.OK, None)
             return NameState.WRONG, self._diagnose(entry, answer)
         for addresses in listed:
-            lacking = [addresses.tasks[address] for address in addresses.tasks.keys() - got]
+            lacking = [addresses.tasks[address] for address in addresses.tasks.keys() - resolved]
             if (
-                got & {*addresses.tasks, *addresses.changing}
+                resolved & {*addresses.tasks, *addresses.changing}
                 and lacking
-                and len(got) * (len(answer.name) + 16) < _TRUNCATION_SIZE
+                and len(resolved) * (len(answer.name) + 16) < _TRUNCATION_SIZE
             ):
                 return NameState.WRONG, self._missing_tasks_fault(answer, lacking)
-            if addresses.changing.keys() - got:
+            if addresses.changing.keys() - resolved:
                 return NameState.CHANGING, None
         return NameState.OK, None
 
     def _outside(self, entry: NameEntry, answer: responses.LookupResult) -> tuple[NameState, NetworkFault | None]:
         if answer.addresses:
             return NameState.OK, None
-        message = f"{entry.name} is not known, neither to docker nor to a name server outside."
+        message = f"{entry.name} does not resolve, either in Docker or in external DNS."
         where = entry.host.variable if entry.host is not None else ""
         fault = NetworkFault(
-            FaultCause.NAME_NOT_FOUND, message, self._where(entry), evidence=(f"named in {where}", answer.result)
+            FaultCause.NAME_NOT_FOUND, message, self._where(entry), evidence=(f"referenced in {where}", answer.result)
         )
         return (NameState.WARNING if "." in entry.name else NameState.WRONG), fault
 
     def _idle(self, entry: NameEntry) -> tuple[NameState, NetworkFault | None]:
-        """Handles a service without running tasks, whose name does not resolve."""
+        """Returns the state and fault for a service without running tasks, whose name does not resolve."""
         if any(place.changing for place in entry.networks):
             return NameState.CHANGING, None
         if entry.host is None:
             return NameState.IDLE, None
-        message = f"Nothing of {entry.name} runs, and a name is known only then."
+        message = f"{entry.name} has no running tasks, so its name does not resolve."
         fix = command_line("docker service ps --no-trunc", entry.name)
         return NameState.WRONG, NetworkFault(FaultCause.NO_RUNNING_TASK, message, self._where(entry), fix)
 
     def _shared(self, entry: NameEntry, answer: responses.LookupResult, others: Sequence[NameEntry]) -> NetworkFault:
         names = listing(sorted({entry.name, *(other.name for other in others)}))
-        message = f"{answer.name} means {names}: each gets a part of the calls."
-        hint = "give one of them another alias, unless that is what you want"
+        message = f"{answer.name} resolves to {names}: each gets a share of the requests."
+        hint = "give one of them a different alias, unless this is intended"
         return NetworkFault(FaultCause.AMBIGUOUS_NAME, message, self._where(entry), evidence=(hint,))
 
     def _missing_tasks_fault(self, answer: responses.LookupResult, lacking: Sequence[str]) -> NetworkFault:
         node = self.view.name(self.endpoint.node_id)
-        message = f"{answer.name} lacks {listing(sorted(lacking))}: word of it has not come to {node}."
+        message = f"{answer.name} is missing {listing(sorted(lacking))}: the update has not reached {node}."
         where = FaultLocation(node, self.endpoint.name, answer.name)
         for fault in self.rules:
             if fault.cause is FaultCause.GOSSIP_BLOCKED:
                 return replace(fault, message=message, where=where, evidence=(fault.message, *fault.evidence))
-        evidence = ("nodes tell each other of names over port 7946, TCP and UDP",)
+        evidence = ("nodes exchange DNS records over port 7946, TCP and UDP",)
         return NetworkFault(FaultCause.GOSSIP_BLOCKED, message, where, evidence=evidence)
 
     def _diagnose(self, entry: NameEntry, answer: responses.LookupResult) -> NetworkFault:
-        """Returns the fault that a trace would report."""
+        """Diagnoses an unexpected DNS answer using the same logic as a network trace."""
         assert entry.key is not None
         target = end_of(self.view.snapshot, entry.key)
         evidence = Evidence(self.view, self.end, target, lookups={(self.endpoint.name, answer.name): answer})
@@ -173,7 +189,7 @@ class Comparer:
         source = self.endpoint if self.endpoint.addresses else replace(self.endpoint, id="")
         pair = Pair(evidence, source, next(iter(near or target.endpoints), None), 0, self.rules)
         fault = (check_answer(pair, answer.name) if entry.networks or answer.addresses else network.check(pair))[1]
-        message = f"{answer.name} leads to {listing(answer.addresses) or 'nothing'}: {answer.result}."
+        message = f"{answer.name} resolves to {listing(answer.addresses) or 'nothing'}: {answer.result}."
         return fault or NetworkFault(FaultCause.NAME_NOT_FOUND, message, self._where(entry))
 
     def _where(self, entry: NameEntry) -> FaultLocation:

@@ -1,4 +1,4 @@
-"""Names that a container can use, from its networks and its configuration, and the addresses expected for each."""
+"""Derives the DNS names available to a container, and their expected addresses, from its networks and configuration."""
 
 from __future__ import annotations
 
@@ -21,9 +21,11 @@ class ExpectedAddresses:
     network: Network
     virtual_ip: str = ""
     tasks: Mapping[str, str] = field(default_factory=dict)
-    """Names of settled tasks, or of the container, by address."""
+    """Task name by IP address, for the service's steadily running tasks; for a container, its own name by address."""
     changing: Mapping[str, str] = field(default_factory=dict)
-    """The same for tasks that are starting or have just started or stopped; DNS may or may not list them."""
+    """Task name by IP address, for tasks that are starting or have just started or stopped. DNS may or may not list
+    them.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,16 +34,19 @@ class NameEntry:
 
     name: str
     key: Key | None = None
-    """``None`` for an external host."""
+    """Key of the service or container that has this name; ``None`` for an external host."""
     aliases: tuple[str, ...] = ()
     networks: tuple[ExpectedAddresses, ...] = ()
-    """Expected addresses on each shared network; empty if they share none."""
+    """Expected addresses on each network shared with the container that looks the name up; empty if none is shared."""
     host: MentionedHost | None = None
-    """Where the container's configuration refers to it."""
+    """Where this name appears in the configuration of the container that looks it up; ``None`` if it does not."""
 
     @property
     def query_names(self) -> tuple[str, ...]:
-        """All its names, starting with the one that the container uses."""
+        """All DNS names to look up for this service, container or host.
+
+        The name that appears in the querying container's configuration, if any, comes first.
+        """
         used = (self.host.name,) if self.host is not None else ()
         tasks = (f"tasks.{self.name}",) if any(place.virtual_ip for place in self.networks) else ()
         return tuple(dict.fromkeys((*used, self.name, *self.aliases, *tasks)))
@@ -50,7 +55,7 @@ class NameEntry:
 def expected_names(
     endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str], view: NetworkState
 ) -> tuple[NameEntry, ...]:
-    """Returns the names that a container can use, those it refers to first.
+    """Returns the names that a container can resolve, starting with those that its configuration refers to.
 
     ``environment`` is the actual environment of its processes.
     """
@@ -73,7 +78,10 @@ def expected_names(
 
 
 def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[str, str]) -> Service:
-    """Returns a service with the container's configuration, minus labels, which are meant for other readers."""
+    """Returns a ``Service`` with the container's actual environment, to be searched for host names.
+
+    Labels other than the stack label are omitted, because they are meant for other tools.
+    """
     env = tuple(f"{name}={value}" for name, value in environment.items())
     if own is None:
         return Service(id=endpoint.id, env=env, networks=tuple(ServiceNetwork(target=id) for id in endpoint.addresses))
@@ -81,7 +89,7 @@ def _caller(endpoint: TraceEndpoint, own: Service | None, environment: Mapping[s
 
 
 def _on_networks(endpoint: TraceEndpoint, view: NetworkState) -> Iterable[NameEntry]:
-    """Returns the services and containers on the networks of a container, each once."""
+    """Returns one entry for each service and container that shares a network with ``endpoint``."""
     entries: dict[Key, NameEntry] = {}
     index = relations(view.snapshot)
     for id in endpoint.addresses:
@@ -111,8 +119,8 @@ def _add(
 
 def expected_addresses(service: Service, network: Network, view: NetworkState) -> ExpectedAddresses:
     """Returns the addresses that a service's name should resolve to on a network."""
-    virtual = next((one.address for one in service.virtual_ips if one.network_id == network.id), "")
-    settled = {address for task, address in view.settled(network) if task.service_id == service.id}
+    virtual = next((vip.address for vip in service.virtual_ips if vip.network_id == network.id), "")
+    settled = {address for task, address in view.settled_tasks(network) if task.service_id == service.id}
     task_names = dict(_tasks(service, network, view))
     return ExpectedAddresses(
         network,
@@ -123,7 +131,7 @@ def expected_addresses(service: Service, network: Network, view: NetworkState) -
 
 
 def _tasks(service: Service, network: Network, view: NetworkState) -> Iterator[tuple[str, str]]:
-    """Yields the address and name of each task on a network, those that just stopped first."""
+    """Yields the address and name of each of the service's tasks on ``network``, recently stopped tasks first."""
     index = relations(view.snapshot)
     tasks = [one for one in index.tasks_of(service.id) if not one.is_over or view.age(one) < 2 * SETTLE_TIME]
     for task in sorted(tasks, key=lambda one: not one.is_over):

@@ -25,7 +25,7 @@ _BATCH_SIZE = 50
 
 @dataclass(frozen=True, slots=True)
 class Sibling:
-    """Another replica, and the names for which it got different answers."""
+    """Another replica of the checked container's service, and the DNS names that resolve differently there."""
 
     endpoint: TraceEndpoint
     differs: tuple[str, ...] = ()
@@ -38,7 +38,7 @@ class DnsReport:
 
     view: NetworkState
     endpoint: TraceEndpoint | None = None
-    """``None`` if nothing is running."""
+    """The queried container; ``None`` if no container is running."""
     rows: tuple[NameComparison, ...] = ()
     siblings: tuple[Sibling, ...] = ()
     inside: responses.ContainerNetState | None = None
@@ -48,7 +48,10 @@ class DnsReport:
 
 
 def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndpoint, ...]]:
-    """Returns an object and the replicas to query: its own first, then the others of its service."""
+    """Returns the ``TraceEnd`` for the service, task or container ``key``, and the replicas to run DNS lookups in.
+
+    For a task or container, its own replica comes first, followed by the other replicas of its service.
+    """
     among = {Kind.SERVICE: snapshot.services, Kind.TASK: snapshot.tasks}.get(key.kind, snapshot.containers)
     if key.id not in among:
         return TraceEnd("it"), ()  # it no longer exists
@@ -65,7 +68,9 @@ def replicas_of(snapshot: Snapshot, key: Key) -> tuple[TraceEnd, tuple[TraceEndp
 
 
 def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
-    """Returns the nodes to probe: those of the replicas, and all that are on their networks."""
+    """Returns the IDs of the nodes to inspect for a DNS check of ``key``: those that run its replicas, and those with
+    tasks on its networks.
+    """
     end, endpoints = replicas_of(snapshot, key)
     tasks = (task for network in end.networks for task in relations(snapshot).tasks_in(network.id) if not task.is_over)
     node_ids = dict.fromkeys((*(endpoint.node_id for endpoint in endpoints), *(task.node_id for task in tasks)))
@@ -74,7 +79,7 @@ def nodes_of(snapshot: Snapshot, key: Key) -> tuple[str, ...]:
 
 
 async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
-    """Resolves all names that an object can use. Never raises ``BackendError``."""
+    """Resolves all DNS names available to the object identified by ``key``. Never raises ``BackendError``."""
     started, snapshot = time.monotonic(), cluster.snapshot
     end, endpoints = replicas_of(snapshot, key)
     env_terms = {one.name for one in snapshot.services.values()} | {"://"}
@@ -88,7 +93,7 @@ async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
         env_terms,
     )
     if not endpoints:
-        return DnsReport(view, problem=f"Nothing of {end.name} runs: there is nobody to ask.")
+        return DnsReport(view, problem=f"{end.name} has no running container to resolve names from.")
     first, inside = endpoints[0], view.containers.get(endpoints[0].id)
     entries = expected_names(first, end.service, inside.environment if inside is not None else {}, view)
     results = await asyncio.gather(*(_resolve(cluster, endpoint, entries) for endpoint in endpoints))
@@ -117,7 +122,9 @@ async def resolve_all(cluster: Cluster, key: Key) -> DnsReport:
 
 
 async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Collection[str]) -> NetworkState:
-    """Lists the services' tasks again: tasks send no events, so one just replaced would look like a fault."""
+    """Refetches the services' tasks. Tasks emit no events, so a recently replaced task would otherwise look like a
+    fault.
+    """
     try:
         tasks = await cluster.engine.list(Kind.TASK, {"service": tuple(services)})
     except BackendError:
@@ -130,7 +137,7 @@ async def _with_fresh_tasks(cluster: Cluster, view: NetworkState, services: Coll
 async def _resolve(
     cluster: Cluster, endpoint: TraceEndpoint, entries: Collection[NameEntry]
 ) -> dict[str, responses.LookupResult] | str:
-    """Returns the answers by name, or why there are none."""
+    """Returns the DNS answers by name, or an error message if the lookups could not run."""
     names = list(dict.fromkeys(name for one in entries for name in one.query_names))
     results: dict[str, responses.LookupResult] = {}
     try:

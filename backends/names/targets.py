@@ -14,17 +14,19 @@ from backends.names.expected import ExpectedAddresses, expected_addresses
 from backends.trace.evidence import SMALL
 
 #: States of a backend on a node.
-OK, CHANGING, UNLISTED, UNKNOWN = "ok", "changing", "not in its list", "not tried"
+OK, CHANGING, UNLISTED, UNKNOWN = "ok", "changing", "not listed", "not checked"
 
 
 @dataclass(frozen=True, slots=True)
 class BackendSet:
-    """Backends of one address or port."""
+    """Load balancer backends of one virtual IP or published port."""
 
     what: str
-    """``10.0.11.3``, or ``port 443``."""
+    """Display label, e.g. ``10.0.11.3`` or ``port 443``."""
     key: str
-    """Key in the load balancers' tables; empty if clients connect to the tasks directly."""
+    """Key in the nodes' IPVS tables: the virtual IP or ``port/protocol``; empty if clients connect to the tasks
+    directly.
+    """
     addresses: ExpectedAddresses
     nodes: tuple[str, ...]
     """IDs of the nodes whose load balancer was read."""
@@ -32,7 +34,11 @@ class BackendSet:
     """Ping result by node and address."""
 
     def state(self, view: NetworkState, node_id: str, address: str) -> str:
-        """Returns whether a node lists a backend and can reach it."""
+        """Returns the status of backend ``address`` as seen from a node.
+
+        The status is ``CHANGING`` while its task starts or stops, ``UNLISTED`` if the node's IPVS table lacks it, and
+        otherwise the ping result.
+        """
         balancer = view.balancers[node_id, self.addresses.network.id]
         result = self.pinged.get((node_id, address), UNKNOWN)
         if self.key and balancer.balances and address not in balancer.targets.get(self.key, ()):
@@ -41,7 +47,7 @@ class BackendSet:
 
 
 def backend_sets(row: NameComparison, view: NetworkState) -> Iterator[BackendSet]:
-    """Yields the backends of a name's address, then those of the ports that its service publishes on every node."""
+    """Yields the load balancer backends behind a resolved name, then those behind each ingress port of its service."""
     addresses, key = row.addresses, row.entry.key
     if addresses is not None and (addresses.tasks or addresses.changing):
         yield BackendSet(

@@ -1,4 +1,4 @@
-"""Services with a rollout worth showing, and the start of rollbacks."""
+"""Finds the services with a recent rollout, and the start times of rollbacks."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _OPEN = frozenset({"updating", "rollback_started", "paused", "rollback_paused"})
 
 
 def is_recent(service: Service, now: float) -> bool:
-    """Whether a service is updating, paused or rolled back, or was recently created or changed."""
+    """Returns whether a service is updating, paused or rolled back, or was recently created or changed."""
     update = service.update
     if update is not None and update.state in _OPEN:
         return True
@@ -31,7 +31,7 @@ def recent(snapshot: Snapshot, now: float) -> tuple[Service, ...]:
 
 
 def rollback_start(events: Iterable[Event], service_id: str) -> float | None:
-    """Returns the start of a service's newest rollback, from the known events; ``None`` without one."""
+    """Returns the start time of a service's latest rollback in ``events``, or ``None``."""
     times = [
         event.time
         for event in events

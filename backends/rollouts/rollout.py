@@ -1,4 +1,4 @@
-"""The rollout of one service: its phase, its replicas, and its failures compared with its policy."""
+"""Computes a service's rollout state: phase, replica progress, and failures relative to the policy's limit."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch, evaluate_convergence
 from backends.model import RolloutConfig, Service, Snapshot, Task
-from backends.rollouts.sides import Sides, sides
+from backends.rollouts.sides import TaskClassifier, sides
 from backends.state.evaluation import listed_tasks
 from backends.state.service_health import SlotHealth, service_health, slots_of
 
@@ -22,7 +22,7 @@ class Phase(StrEnum):
     ROLLBACK_PAUSED = "rollback paused"
     ROLLED_BACK = "rolled back"
     STARTING = "starting"
-    """No rollout, but the desired tasks are not running yet."""
+    """No rolling update is in progress, but the desired tasks are not running yet."""
     FAILED = "failed"
     DONE = "done"
 
@@ -39,71 +39,73 @@ class ReplicaStep(StrEnum):
     """Progress of one replica."""
 
     DONE = "done"
-    MONITORING = "watched"
-    """Running, for less than the policy's monitor time."""
+    MONITORING = "monitored"
+    """The new task is running, but is still within the ``--update-monitor`` period."""
     STARTING = "starting"
-    RETRYING = "again"
-    """Another attempt after a failed one."""
+    RETRYING = "retrying"
+    """A new task is starting after an earlier one failed."""
     PENDING = "pending"
-    """No suitable node."""
+    """The scheduler has found no suitable node for the task."""
     FAILED = "failed"
     STOPPING = "stopping"
     """The previous task is being stopped."""
     NEXT = "next"
-    WAITING = "waits"
+    WAITING = "waiting"
     KEPT = "kept"
-    """Left on the previous spec: the rollout has stopped."""
-    AWAITING_ROLLBACK = "goes back"
-    """Still on the abandoned spec."""
+    """Still on the previous spec because the rollout has stopped."""
+    AWAITING_ROLLBACK = "to revert"
+    """Still on the spec that is being rolled back."""
 
 
 @dataclass(frozen=True, slots=True)
 class Replica:
-    """A replica: a slot, or one node of a global service."""
+    """Rollout progress of one replica: a slot of a replicated service, or one node of a global service."""
 
     slot: int
-    """0 for global services."""
+    """Replica number; 0 for global services."""
     node_id: str
     step: ReplicaStep
     current: Task | None
-    """Task that should run, else the newest."""
+    """The task that should be running, or else the newest task."""
     failed_attempts: tuple[Task, ...] = ()
-    """Tasks of this change that failed or ended before the current one, oldest first."""
+    """Earlier tasks that this rollout created for the replica and that have failed or ended, oldest first."""
     tasks: tuple[Task, ...] = ()
     """All known tasks, oldest first."""
 
     @property
     def attempts(self) -> int:
-        """Number of its tasks that this change created."""
+        """Number of tasks that the rollout created for this replica."""
         return len(self.failed_attempts) + (self.current is not None and self.current not in self.failed_attempts)
 
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """Rollout, or the last change of a service that replaced nothing."""
+    """State of a service's latest rollout, or of its latest change if that change replaced no tasks."""
 
     service: Service
     phase: Phase
     convergence: Convergence
-    """Whether it has ended, and why."""
-    sides: Sides
+    """Whether the rollout has ended, and why."""
+    sides: TaskClassifier
     started: float | None
     ended: float | None
     replicas: tuple[Replica, ...] = ()
     tasks_listed: bool = True
     done: int = 0
-    """Replicas that run the service's present spec."""
+    """Number of replicas that run the service's current spec."""
     desired: int = 0
     failures: int = 0
-    """Failures that count: of each replica its first task of this change, as in swarmkit's updater."""
+    """Number of failed replicas that count towards ``--update-max-failure-ratio``. As in swarmkit's updater, only each
+    replica's first new task counts.
+    """
     allowed: int | None = None
-    """Failures allowed; one more triggers ``action``. ``None`` allows any number."""
+    """Number of failures tolerated before ``action`` is triggered; ``None`` means unlimited."""
     action: str = "pause"
-    """``pause``, ``rollback`` or ``continue``."""
+    """Failure action of the update: ``pause``, ``rollback`` or ``continue``."""
 
     @property
     def config(self) -> RolloutConfig:
-        """Its policy; swarmkit's defaults where the spec has none."""
+        """The service's update config, or its rollback config during a rollback; swarmkit's defaults if unset."""
         return policy(self.service, rollback=self.phase.is_rollback)
 
     @property
@@ -112,22 +114,22 @@ class Rollout:
         return max(0, self.desired - self.done)
 
     def eta(self, now: float) -> float | None:
-        """Estimates the remaining seconds at the pace so far; returns ``None`` where that is impossible."""
+        """Estimates the remaining seconds from the rate so far; returns ``None`` if no estimate is possible."""
         if self.started is None or self.phase is not Phase.UPDATING or not 0 < self.done < self.desired:
             return None
         return max(1.0, (now - self.started) * self.remaining / self.done)
 
 
 def policy(service: Service, *, rollback: bool = False) -> RolloutConfig:
-    """Returns the update policy, or that of rollbacks; swarmkit's defaults where the spec has none."""
+    """Returns the service's update or rollback config, or swarmkit's defaults if the spec has none."""
     return (service.rollback_config if rollback else service.update_config) or RolloutConfig()
 
 
 def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float | None = None) -> Rollout:
-    """Describes a service's last change.
+    """Computes the state of a service's latest rolling update or rollback.
 
-    ``rolled_at`` is the start of its rollback, if known from events. When only settings differ, not the image, nothing
-    else distinguishes the tasks from before and after it.
+    ``rolled_at`` is the start time of the rollback, if known from events. If the image did not change, it is the only
+    way to distinguish tasks created before the rollback from those created after it.
     """
     tasks = listed_tasks(service, snapshot)
     parts = sides(service, tasks or (), rolled_at)
@@ -141,8 +143,8 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
             phase, convergence = Phase.FAILED, replace(convergence, message=f"{service.name}: {health.reason}.")
     config = policy(service, rollback=phase.is_rollback)
     slots = _slots(tasks, snapshot, convergence.wanted, now) if tasks is not None else ()
-    lanes = _replicas(slots, parts, phase, config, now)
-    done = sum(1 for lane in lanes if lane.step in (ReplicaStep.DONE, ReplicaStep.MONITORING))
+    replicas = _replicas(slots, parts, phase, config, now)
+    done = sum(1 for replica in replicas if replica.step in (ReplicaStep.DONE, ReplicaStep.MONITORING))
     action = "pause" if phase.is_rollback and config.failure_action == "rollback" else config.failure_action
     return Rollout(
         service=service,
@@ -151,18 +153,21 @@ def rollout(service: Service, snapshot: Snapshot, now: float, rolled_at: float |
         sides=parts,
         started=update.started if update is not None else service.updated,
         ended=update.completed if update is not None and not phase.in_progress else None,
-        replicas=lanes,
+        replicas=replicas,
         tasks_listed=tasks is not None,
         done=done if tasks is not None else convergence.running,
         desired=convergence.wanted,
-        failures=_failures(lanes, parts),
-        allowed=None if action == "continue" else int(config.max_failure_ratio * len(lanes) + 1e-6),
+        failures=_failures(replicas, parts),
+        allowed=None if action == "continue" else int(config.max_failure_ratio * len(replicas) + 1e-6),
         action=action,
     )
 
 
-def _evaluate(service: Service, tasks: Sequence[Task], parts: Sides, snapshot: Snapshot) -> Convergence:
-    """Evaluates convergence as if all timeouts had elapsed, since the change started earlier."""
+def _evaluate(service: Service, tasks: Sequence[Task], parts: TaskClassifier, snapshot: Snapshot) -> Convergence:
+    """Evaluates whether the service's rollout has converged.
+
+    The rollout was not observed from its start, so all waiting periods are treated as elapsed.
+    """
     old = frozenset(task.id for task in tasks if (task.created or 0.0) < parts.started)
     started = None if service.update is None else 0.0
     rolling_back = service.update is not None and service.update.state.startswith("rollback") and parts.manual
@@ -185,7 +190,7 @@ _ENDS = {
 
 
 def _phase(service: Service, convergence: Convergence) -> Phase:
-    """Corrects the phase of a requested rollback, which the convergence check reports as converged."""
+    """Returns the rollout's phase. A requested rollback that has converged is reported as ``ROLLED_BACK``."""
     state = service.update.state if service.update is not None else ""
     if state == "rollback_started" and convergence.progress.ended:  # see ``rollback_left_open``
         return Phase.ROLLED_BACK if convergence.progress is ConvergenceState.CONVERGED else Phase.FAILED
@@ -193,9 +198,9 @@ def _phase(service: Service, convergence: Convergence) -> Phase:
 
 
 def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) -> tuple[SlotHealth, ...]:
-    """Returns the desired replicas, filled up with those whose task is just stopping.
+    """Returns a service's replica slots, filled up to ``desired`` with slots that have only stopping or ended tasks.
 
-    This keeps a replica in the list between its old task and its new one.
+    This keeps a replica listed after its old task is told to stop and before its new task exists.
     """
     slots = slots_of(tasks, snapshot.nodes, now)
     if len(slots) >= desired:
@@ -211,19 +216,20 @@ def _slots(tasks: Sequence[Task], snapshot: Snapshot, desired: int, now: float) 
 
 
 def _replicas(
-    slots: Sequence[SlotHealth], parts: Sides, phase: Phase, config: RolloutConfig, now: float
+    slots: Sequence[SlotHealth], parts: TaskClassifier, phase: Phase, config: RolloutConfig, now: float
 ) -> tuple[Replica, ...]:
     replicas = [_replica(slot, parts, phase, config, now) for slot in slots]
-    waiting = sum(1 for lane in replicas if lane.step is ReplicaStep.WAITING)
+    waiting = sum(1 for replica in replicas if replica.step is ReplicaStep.WAITING)
     # The updater's order is unpredictable: only the last replicas are known to be next.
     if phase.in_progress and 0 < waiting <= (config.parallelism or waiting):
         replicas = [
-            replace(lane, step=ReplicaStep.NEXT) if lane.step is ReplicaStep.WAITING else lane for lane in replicas
+            replace(replica, step=ReplicaStep.NEXT) if replica.step is ReplicaStep.WAITING else replica
+            for replica in replicas
         ]
     return tuple(replicas)
 
 
-def _replica(slot: SlotHealth, parts: Sides, phase: Phase, config: RolloutConfig, now: float) -> Replica:
+def _replica(slot: SlotHealth, parts: TaskClassifier, phase: Phase, config: RolloutConfig, now: float) -> Replica:
     current = slot.current
     all_tasks = [*slot.past, *((current,) if current is not None else ())]
     all_tasks.sort(key=lambda task: task.created or 0.0)
@@ -237,10 +243,10 @@ def _replica(slot: SlotHealth, parts: Sides, phase: Phase, config: RolloutConfig
     return Replica(slot.slot, slot.node_id, step, current, tried, tuple(all_tasks))
 
 
-def _first(tasks: Sequence[Task], parts: Sides) -> float:
-    """Returns the time after which attempts belong to this change.
+def _first(tasks: Sequence[Task], parts: TaskClassifier) -> float:
+    """Returns the time after which a replica's tasks count as attempts of the current rollout; 0 if all of them count.
 
-    Earlier ones belong to another change to the same image. This only matters for a requested rollback, whose attempts
+    Older tasks may come from an earlier rollout of the same image. This matters only for a manual rollback, whose tasks
     are identified by image alone.
     """
     if not (parts.manual and parts.images_differ):
@@ -251,7 +257,7 @@ def _first(tasks: Sequence[Task], parts: Sides) -> float:
 
 
 def _step(
-    task: Task, tried: Sequence[Task], parts: Sides, phase: Phase, config: RolloutConfig, now: float
+    task: Task, tried: Sequence[Task], parts: TaskClassifier, phase: Phase, config: RolloutConfig, now: float
 ) -> ReplicaStep:
     stopping = task.desired_state in ("shutdown", "remove") and not task.is_over
     if not parts.is_current(task):
@@ -278,11 +284,12 @@ def _step(
     return ReplicaStep.RETRYING if tried else ReplicaStep.STARTING
 
 
-def _failures(lanes: Sequence[Replica], parts: Sides) -> int:
-    """Counts the replicas whose first task of this change failed, as the updater does: later tasks are started by the
-    restart policy."""
+def _failures(replicas: Sequence[Replica], parts: TaskClassifier) -> int:
+    """Counts the replicas whose first new task failed, as swarmkit's updater does. Later tasks are started by the
+    restart policy and do not count.
+    """
     count = 0
-    for lane in lanes:
-        first = next((task for task in lane.tasks if parts.counted(task)), None)
+    for replica in replicas:
+        first = next((task for task in replica.tasks if parts.counted(task)), None)
         count += first is not None and first.failed
     return count

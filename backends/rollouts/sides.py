@@ -1,7 +1,8 @@
-"""Distinguishes the tasks from before and after a change.
+"""Tells a service's old tasks from those created by its latest update.
 
-The engine does not record which version of its service a task was created from. The leader timestamps both the
-rollout's start and each task's creation, so those are compared. If the images differ, they decide instead.
+The engine does not record which version of its service a task was created from. If the update replaced the image, tasks
+are classified by image. Otherwise a task's creation time is compared with the rollout's start time; both timestamps
+come from the leader's clock.
 """
 
 from __future__ import annotations
@@ -13,19 +14,18 @@ from backends.model import Service, Task
 
 
 @dataclass(frozen=True, slots=True)
-class Sides:
-    """The old and new side of one change."""
+class TaskClassifier:
+    """Tells the tasks that a service update created from those that existed before it."""
 
     image: str
-    """Image of the service's present spec."""
+    """Image of the service's current spec."""
     other: str = ""
-    """Image to compare with: the previous one, or, after a rollback, the abandoned one; empty where only settings
-    differ or nothing is known."""
+    """The previous image or, after a rollback, the abandoned one. Empty if the image did not change or is unknown."""
     started: float = 0.0
-    """Time from which new tasks belong to this change."""
+    """Start time of the service update; tasks created from then on belong to it."""
     is_rollback: bool = False
     manual: bool = False
-    """True for a user-requested rollback. An automatic one leaves no previous spec."""
+    """True for a user-requested rollback. Unlike an automatic rollback, it leaves the service with a previous spec."""
     rollback_start: float | None = None
     """Start of the automatic rollback, if known."""
     completed: bool = False
@@ -33,11 +33,11 @@ class Sides:
 
     @property
     def images_differ(self) -> bool:
-        """True if the image distinguishes both sides."""
+        """True if the update changed the image."""
         return bool(self.other) and self.other != self.image
 
     def is_new(self, task: Task) -> bool:
-        """Whether this change created the task: a new one, or in a rollback an abandoned one."""
+        """Returns whether the update created the task. After a rollback, these are the tasks being rolled back."""
         if not self.is_rollback:
             return (task.created or 0.0) >= self.started
         if self.images_differ:
@@ -47,7 +47,7 @@ class Sides:
         return self.started <= (task.created or 0.0) < self.rollback_start
 
     def is_current(self, task: Task) -> bool:
-        """Whether the task has the current spec."""
+        """Returns whether the task was created from the service's current spec."""
         created = task.created or 0.0
         if not self.is_rollback:
             return self.completed or created >= self.started
@@ -60,26 +60,26 @@ class Sides:
         return created >= self.rollback_start or created < self.started
 
     def counted(self, task: Task) -> bool:
-        """Whether the task's failure counts against the current policy."""
+        """Returns whether a failure of this task counts towards the failure ratio of the current update or rollback."""
         if self.is_rollback:
             return self.is_current(task) and (task.created or 0.0) >= (self.rollback_start or self.started)
         return self.is_new(task)
 
 
-def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = None) -> Sides:
-    """Returns the two sides of a service's last change."""
+def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = None) -> TaskClassifier:
+    """Returns a classifier that tells the tasks of a service's latest update from its older tasks."""
     update = service.update
     if update is None:
         # Nothing is being replaced: existing tasks are up to date, and those created since show the change's effect.
-        return Sides(service.image, started=service.updated or 0.0, completed=True)
+        return TaskClassifier(service.image, started=service.updated or 0.0, completed=True)
     started = update.started or 0.0
     if not update.state.startswith("rollback"):
-        return Sides(service.image, service.previous_image, started, completed=update.state == "completed")
+        return TaskClassifier(service.image, service.previous_image, started, completed=update.state == "completed")
     manual = bool(service.previous_image)
     other = service.previous_image or _abandoned_image(service, tasks, started)
     rollback_start = rolled_at if rolled_at is not None and rolled_at >= started else None
     completed = update.state == "rollback_completed"
-    return Sides(
+    return TaskClassifier(
         service.image,
         other,
         started,
@@ -91,6 +91,6 @@ def sides(service: Service, tasks: Iterable[Task], rolled_at: float | None = Non
 
 
 def _abandoned_image(service: Service, tasks: Iterable[Task], started: float) -> str:
-    """Finds the abandoned image in the tasks, since an automatic rollback drops it from the service."""
+    """Returns the image that was rolled back, taken from the tasks because an automatic rollback discards its spec."""
     tried = [t for t in tasks if (t.created or 0.0) >= started and t.image not in ("", service.image)]
     return max(tried, key=lambda t: t.created or 0.0).image if tried else ""

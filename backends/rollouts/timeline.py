@@ -1,4 +1,4 @@
-"""Timeline of each replica's tasks, as intervals."""
+"""Timeline of a rollout: when each replica ran its old task, was starting, or ran its new task."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ class IntervalKind(StrEnum):
     """State of a replica during an interval."""
 
     BEFORE = "before"
-    """Runs a task of the previous spec; after a rollback, of the restored one."""
+    """The replica runs a task of the previous spec or, after a rollback, of the restored spec."""
     STARTING = "starting"
     NEW = "new"
-    """Runs a task of the new spec."""
+    """The replica runs a task of the new spec."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,16 +27,17 @@ class Interval:
     start: float
     end: float
     failed: bool = False
-    """True if it ended with a failure."""
+    """True if the interval ended with a task failure."""
 
 
-def intervals(lane: Replica, run: Rollout, now: float) -> tuple[Interval, ...]:
-    """Returns the intervals of a replica, oldest first. If two overlap, the later one is the newer task.
+def intervals(replica: Replica, run: Rollout, now: float) -> tuple[Interval, ...]:
+    """Returns the periods that a replica's tasks spent in each state during a rollout, sorted by start time.
 
-    A task's states are timestamped by its node and its creation by the leader, so clock skew can shorten an interval.
+    Periods of an old task and its replacement can overlap. A task's states are timestamped by its node and its creation
+    by the leader, so clock skew can shorten a period.
     """
     result: list[Interval] = []
-    for task in lane.tasks:
+    for task in replica.tasks:
         result += _task_intervals(task, run, now)
     return tuple(sorted(result, key=lambda interval: interval.start))
 
@@ -47,7 +48,7 @@ def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
     kind = IntervalKind.NEW if run.sides.is_new(task) else IntervalKind.BEFORE
     if task.is_over:
         if task.failed:
-            # Its start is not kept: the whole attempt is one interval.
+            # Docker does not keep a failed task's start time, so the whole attempt is one interval.
             shown = IntervalKind.STARTING if kind is IntervalKind.NEW else kind
             return [Interval(shown, created, max(since, created), failed=True)]
         return [Interval(kind, created, since)]
@@ -62,9 +63,9 @@ def _task_intervals(task: Task, run: Rollout, now: float) -> list[Interval]:
 
 
 def span(run: Rollout, now: float) -> tuple[float, float]:
-    """Returns the start and end of the displayed time range: the rollout, up to now or to its end."""
+    """Returns the time range to display, from the start of the rollout to its end, or to ``now`` if it is ongoing."""
     start = run.started if run.started is not None else now
-    last = max((task.since or 0.0 for lane in run.replicas for task in lane.tasks), default=0.0)
+    last = max((task.since or 0.0 for replica in run.replicas for task in replica.tasks), default=0.0)
     end = (
         now
         if run.phase.in_progress or run.phase in (Phase.PAUSED, Phase.ROLLBACK_PAUSED)

@@ -37,7 +37,10 @@ _FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 
 
 class Attempt:
-    """One connection attempt. ``gate`` limits concurrent attempts; it is released while the user types."""
+    """One attempt to open an SSH connection and log in.
+
+    The semaphore ``gate`` limits concurrent attempts, and is released while waiting for user input.
+    """
 
     def __init__(
         self,
@@ -67,7 +70,7 @@ class Attempt:
     async def connect(self, tunnel: SSHClientConnection | None) -> SSHClientConnection:
         """Connects and logs in.
 
-        Raises ``InputRequired`` if the user must answer a prompt first, else ``BackendError``.
+        Raises ``InputRequired`` if the user must answer a prompt first, and ``BackendError`` on failure.
         """
         loop = asyncio.get_running_loop()
         await self._acquire_gate()
@@ -127,7 +130,7 @@ class Attempt:
 
     async def _dial(self) -> socket.socket:
         target = self._target
-        self._set_timeout(QUICK_TIMEOUT if self._quick else target.limit or CONNECT_TIMEOUT)
+        self._set_timeout(QUICK_TIMEOUT if self._quick else target.connect_timeout or CONNECT_TIMEOUT)
         if is_address(target.host) and "%" not in target.host:
             family = socket.AF_INET6 if ":" in target.host else socket.AF_INET
             sockaddr = (target.host, target.port, 0, 0) if ":" in target.host else (target.host, target.port)
@@ -136,7 +139,7 @@ class Attempt:
             candidates = await self._lookups.find(target.host, target.port, target.family, self._limit)
         self.addresses = tuple(dict.fromkeys(str(address[4][0]) for address in candidates))
         sock = await dial.dial(candidates, self._limit)
-        self._record_step("connect", True, f"{sock.getpeername()[0]} port {target.port} answers")
+        self._record_step("connect", True, f"{sock.getpeername()[0]} port {target.port} responds")
         return sock
 
     async def _handshake(
@@ -182,7 +185,7 @@ class Attempt:
             self._record_step("host key", True, f"{key.get_algorithm()} {key.get_fingerprint()}")
         return connection
 
-    # -- the clock --------------------------------------------------------------------------------------
+    # -- timeouts ---------------------------------------------------------------------------------------
 
     def _set_timeout(self, seconds: float) -> None:
         self._limit = seconds
@@ -216,7 +219,7 @@ class Attempt:
             self._holding = False
             self._gate.release()
 
-    # -- what was tried ---------------------------------------------------------------------------------
+    # -- recorded steps ---------------------------------------------------------------------------------
 
     def _record_step(self, name: str, ok: bool, text: str) -> None:
         self.steps.append(LoginStep(name, ok, asyncio.get_running_loop().time() - self._started, text))
@@ -256,6 +259,6 @@ def _algorithms(target: SshTarget, trust: Trust) -> dict[str, list[str]]:
         raise problems.no_algorithm(target.host, "HostKeyAlgorithms", target.host_key_types)
     if target.macs:
         options["mac_algs"] = usable("MACs", target.macs, mac.get_mac_algs())
-    if target.exchanges:
-        options["kex_algs"] = usable("KexAlgorithms", target.exchanges, kex.get_kex_algs())
+    if target.kex_algorithms:
+        options["kex_algs"] = usable("KexAlgorithms", target.kex_algorithms, kex.get_kex_algs())
     return options

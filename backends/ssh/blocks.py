@@ -1,7 +1,8 @@
 """Groups hosts by the SSH config blocks that match them: hosts with the same blocks have the same settings.
 
-``ssh -G`` takes about 20 ms of CPU, so running it for each of 300 nodes would take seconds. Only definite matches
-count; if a file has other conditions (``Match``), each host is looked up separately.
+``ssh -G`` takes about 20 ms of CPU, so running it for each of 300 nodes would take seconds. Hosts are grouped only if
+``Host`` lines alone determine their settings; if a file has other conditions (``Match``), each host is looked up
+separately.
 """
 
 from __future__ import annotations
@@ -26,32 +27,36 @@ _LINE = re.compile(r"\s*(\w+)(?:\s*=\s*|\s+)(.*?)\s*\Z")
 
 
 class HostBlocks:
-    """All ``Host`` lines of the files that ssh would read.
+    """The ``Host`` lines of all SSH config files, used to find hosts that have identical settings.
 
-    Included files count whether or not their ``Include`` applies: an extra line only splits a group of equivalent
-    hosts.
+    Included files are read even if their ``Include`` does not apply. This is harmless: an extra line can only split a
+    group of equivalent hosts.
     """
 
     def __init__(self, home: Path, file: Path | None) -> None:
-        """``file`` replaces both files, as with ``ssh -F``."""
+        """``file`` replaces the user and system config files, as with ``ssh -F``."""
         self._pattern_lists: list[tuple[str, ...]] = []
         self._reliable = True
         self._hostnames: set[str] = set()
-        """``HostName`` values. For such a host, ``ssh -G`` does not reveal that aliases point to it."""
+        """All ``HostName`` values in the SSH config. Hosts with these names never share cached settings with other
+        hosts, because ``ssh -G`` does not reveal that an alias points to them.
+        """
         user = home / ".ssh"
         files = [(file, user)] if file is not None else [(user / "config", user), (SYSTEM, SYSTEM.parent)]
         for path, base in files:
             self._read(path, base, 0)
 
     def signature(self, host: str) -> tuple[bool, ...] | None:
-        """Returns a key that is equal for hosts with equal settings, except for the host's name itself; ``None`` where
-        that is unknown."""
+        """Returns which ``Host`` lines match ``host``, for use as a cache key for its SSH settings.
+
+        Returns ``None`` if the settings may depend on more than these lines, such as on a ``Match`` block.
+        """
         if not self._reliable or host.lower() in self._hostnames:
             return None
         return tuple(_matches_host(patterns, host) for patterns in self._pattern_lists)
 
     def hosts(self) -> tuple[str, ...]:
-        """Returns the literal host names in order, without patterns.
+        """Returns the host names on the SSH config's ``Host`` lines, in order, excluding wildcard patterns.
 
         Invalid names are skipped, such as systemd's ``machine/.host`` (``20-systemd-ssh-proxy.conf``, since version
         256), which is the local machine.
@@ -100,7 +105,9 @@ def _lines(text: str) -> Iterator[tuple[str, Sequence[str]]]:
 
 
 def _matches_host(patterns: Sequence[str], host: str) -> bool:
-    """Matches as ``match_hostname`` of OpenSSH's readconf.c does: a matching negated pattern overrules all others."""
+    """Matches ``host`` like ``match_hostname`` in OpenSSH's readconf.c: a matching negated pattern overrides all
+    others.
+    """
     matched = False
     for pattern in patterns:
         negated = pattern.startswith("!")

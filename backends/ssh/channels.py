@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, cast
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.pool import SshLink
-from backends.ssh.sessions import RELEASE_DELAY, SessionSlot, Use
+from backends.ssh.sessions import RELEASE_DELAY, SessionSlot, SessionUse
 from backends.transport.pipe import PlainPipe, TcpPipe
 
 if TYPE_CHECKING:
@@ -28,8 +28,10 @@ CHANNEL_TIMEOUT = 15.0
 
 
 class ChannelSession:
-    """Receiver of a channel's data: the methods of ``asyncssh.SSHClientSession`` and ``SSHUNIXSession``, which asyncssh
-    calls without looking at the class. Subclasses override what they need."""
+    """Receives a channel's data.
+
+    Duck-types ``asyncssh.SSHClientSession`` and ``SSHUNIXSession``. Subclasses override the methods they need.
+    """
 
     on_end: Callable[[], None] | None = None
     """Called once, when the channel has ended."""
@@ -91,9 +93,9 @@ async def open_tcp(link: SshLink, host: str, port: int) -> TcpPipe:
                     host, port, encoding=None, window=WINDOW, max_pktsize=PACKET
                 )
     except TimeoutError as error:
-        raise TimedOut(f"{link.target.host} did not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error
+        raise TimedOut(f"{link.target.host} could not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error
     except asyncssh.ChannelOpenError as error:
-        raise Unreachable(f"{link.target.host} does not reach {host}:{port}: {error.reason}.") from error
+        raise Unreachable(f"{link.target.host} cannot reach {host}:{port}: {error.reason}.") from error
     return PlainPipe(cast(Any, reader), cast(Any, writer))
 
 
@@ -101,16 +103,18 @@ async def open_session(
     link: SshLink,
     session: ChannelSession,
     command: str | None,
-    use: Use = Use.SHORT,
+    use: SessionUse = SessionUse.SHORT,
     on_slot: Callable[[SessionSlot], None] = lambda _: None,
     **options: Any,
 ) -> SSHClientChannel[bytes]:
-    """Opens a channel that runs ``command``, or the login shell; waits while the server's session limit is reached.
+    """Opens an SSH session channel that runs ``command``, or the login shell if ``command`` is ``None``.
 
-    A long-lived ``use`` leaves one slot free for short ones. ``on_slot`` is called with the acquired slot.
+    Waits while the server's ``MaxSessions`` limit is reached. Long-lived sessions always leave one slot free for short
+    requests. ``on_slot`` is called with the acquired slot.
 
-    Raises ``TimedOut`` if no slot became free, ``asyncssh.ChannelOpenError`` if the server allows no sessions at all,
-    and ``Unreachable`` immediately for an optional stream.
+    Raises ``TimedOut`` if no slot becomes free, and ``asyncssh.ChannelOpenError`` if the server allows no sessions at
+    all. If ``use`` is ``SPARE`` (an events or stats stream) and only the slot for short requests would be left, raises
+    ``Unreachable`` instead of waiting.
     """
     import asyncssh
 
@@ -138,8 +142,8 @@ async def open_session(
                 await asyncio.sleep(RELEASE_DELAY)
     except TimeoutError as error:
         raise TimedOut(
-            f"{link.target.host} allows no more sessions on one connection, and none came free.",
-            hint="MaxSessions in its sshd_config allows more; allowing socket forwarding needs none.",
+            f"{link.target.host} allows no more sessions on one connection, and none became free.",
+            hint="Raise MaxSessions in its sshd_config, or allow socket forwarding, which needs no sessions.",
         ) from error
 
 

@@ -1,7 +1,7 @@
 """OpenSSH settings for a host: from ``ssh -G`` if ``ssh`` is installed, else from ``config_reader``.
 
-``ssh -G`` knows every option and the system-wide file. asyncssh's reader rejects a whole file over some options, so it
-is the fallback, and its errors are shown. Both produce the same ``SshSettings``.
+``ssh -G`` supports every option and reads the system-wide file. asyncssh's parser rejects an entire file if it contains
+certain options, so it is only the fallback, and its errors are shown. Both produce the same ``SshSettings``.
 """
 
 from __future__ import annotations
@@ -45,16 +45,16 @@ _LISTS = frozenset(
 
 
 class BrokenConfig(Unreachable):
-    """The SSH config cannot be read for a host, so its requirements for that host are unknown."""
+    """Raised if the SSH config for a host cannot be parsed, so the host's required settings are unknown."""
 
 
 @dataclass(frozen=True, slots=True)
 class SshSettings:
-    """OpenSSH's settings for one host, names in lower case as ``ssh -G`` prints them."""
+    """OpenSSH's settings for one host. Option names are lower case, as ``ssh -G`` prints them."""
 
     values: Mapping[str, tuple[str, ...]]
     origin: str
-    """Source for display: ``~/.ssh/config, Host worker-*``, or ``ssh -G``."""
+    """Where the settings came from, for display: ``~/.ssh/config, Host worker-*`` or ``ssh -G``."""
 
     def get(self, name: str, default: str = "") -> str:
         """Returns the value of an option, or ``default`` if it is unset or ``none``."""
@@ -67,7 +67,7 @@ class SshSettings:
         return () if len(values) == 1 and values[0].lower() == "none" else values
 
     def get_bool(self, name: str, default: bool) -> bool:
-        """Returns whether an option is ``yes`` (some are printed as ``true``)."""
+        """Returns whether an option is ``yes`` or ``true``; ``ssh -G`` prints both forms."""
         value = self.get(name).lower()
         return value in ("yes", "true") if value else default
 
@@ -78,7 +78,7 @@ class SshConfig:
     def __init__(self, *, home: Path | None = None, file: Path | None = None, program: str | None = None) -> None:
         """``file`` replaces ``~/.ssh/config`` and the system-wide file.
 
-        ``program`` is the path of ``ssh``, or ``""`` to not use it.
+        ``program`` is the path of ``ssh``; pass ``""`` to avoid running ``ssh``.
         """
         self._home = home or Path(folders.home())
         self._file = file
@@ -87,7 +87,7 @@ class SshConfig:
         self._cache: dict[tuple[str, str, int], SshSettings] = {}
         self._blocks: HostBlocks | None = None
         self._by_signature: dict[tuple[tuple[bool, ...], str, int], SshSettings] = {}
-        """Settings of one host, valid for all hosts with the same blocks."""
+        """Cached settings, shared by all hosts that match the same ``Host`` blocks."""
         self._gate = asyncio.Semaphore(_MAX_CONCURRENT)
 
     @property
@@ -103,7 +103,7 @@ class SshConfig:
         self._blocks = None
 
     async def settings(self, host: str, user: str = "", port: int = 0) -> SshSettings:
-        """Returns the settings for a host that passes ``names.is_host``.
+        """Returns the settings for ``host``, which must satisfy ``names.is_host``.
 
         Raises ``Unreachable`` for a config error, or ``TimedOut``.
         """
@@ -149,8 +149,8 @@ class SshConfig:
                 output, errors = await process.communicate()
         except TimeoutError as error:
             raise TimedOut(
-                f"{command_line('ssh -G', host)} did not answer within {_TIMEOUT:g} s.",
-                hint="A Match exec in ~/.ssh/config may hang.",
+                f"{command_line('ssh -G', host)} did not finish within {_TIMEOUT:g} s.",
+                hint="A Match exec in ~/.ssh/config may be hanging.",
             ) from error
         finally:
             if process.returncode is None:
@@ -168,7 +168,10 @@ class SshConfig:
         )
 
     def _origin(self, applied: Sequence[tuple[str, str]]) -> str:
-        """Names the most specific of the applied blocks (file, hosts): the first that is not for all hosts."""
+        """Returns a label such as ``~/.ssh/config, Host worker-*`` for the first applied block other than ``Host *``.
+
+        ``applied`` holds a (file, host patterns) pair for each SSH config block that matched.
+        """
         for file, host in applied:
             if host.strip() != "*":
                 return f"{self.abbreviate(file)}, Host {host.strip()}"
@@ -181,10 +184,10 @@ class SshConfig:
 
     def _config_error(self, reason: str) -> BrokenConfig:
         return BrokenConfig(
-            f"SSH's configuration cannot be used: {reason}",
-            hint="Correct that line; ssh itself stumbles over it too."
+            f"The SSH config cannot be used: {reason}",
+            hint="Correct that line; ssh itself rejects it too."
             if self._program != ""
-            else "Install ssh's own client (openssh-client), which knows every option, or correct that line.",
+            else "Install the OpenSSH client (openssh-client), which supports every option, or correct that line.",
             original=reason,
         )
 
@@ -195,12 +198,12 @@ class SshConfig:
             values, matched = read_config(file, local_user(), host, user, port)
         except (OSError, ValueError) as error:
             raise self._config_error(f"{self.abbreviate(str(file))}: {error}") from error
-        general = self.abbreviate(str(file)) if os.access(file, os.R_OK) else "the defaults of SSH"
+        general = self.abbreviate(str(file)) if os.access(file, os.R_OK) else "the SSH defaults"
         return SshSettings(values, self._origin([(str(file), hosts) for hosts in matched]) or general)
 
 
 def _ssh_home(home: Path) -> Path:
-    """Returns the home directory that ssh uses: the account's, regardless of ``HOME``."""
+    """Returns the home directory that ssh uses, which comes from the user account rather than from ``HOME``."""
     try:
         return Path(pwd.getpwuid(os.getuid()).pw_dir)
     except KeyError:
@@ -208,8 +211,10 @@ def _ssh_home(home: Path) -> Path:
 
 
 def _is_host_independent(settings: SshSettings, host: str) -> bool:
-    """Returns whether the host name occurs only in ``host`` and ``hostname``, and no option contains a hash
-    (``%C``).
+    """Returns whether ``settings`` can be reused for other hosts.
+
+    That requires that the host name occurs only in the ``host`` and ``hostname`` options, and that no option contains a
+    ``%C`` hash.
     """
     name = host.lower()
     own = settings.get("hostname") == name
@@ -243,12 +248,11 @@ def _error_line(stderr: str) -> str:
     lines = [
         line.strip() for line in stderr.splitlines() if line.strip() and not line.startswith(("debug", "OpenSSH_"))
     ]
-    return (lines[0] if lines else "ssh -G failed without a word").rstrip(".") + "."
+    return (lines[0] if lines else "ssh -G failed without a message").rstrip(".") + "."
 
 
 @functools.cache
 def local_user() -> str:
-    """Returns the name of the current user."""
     try:
         return getpass.getuser()
     except (KeyError, OSError):

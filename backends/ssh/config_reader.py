@@ -17,8 +17,10 @@ Values = dict[str, tuple[str, ...]]
 
 
 def read_config(file: Path, local_user: str, host: str, user: str, port: int) -> tuple[Values, list[str]]:
-    """Returns the options of a host, names in lower case, and the patterns of the ``Host`` lines that match it. Needs
-    ``library.load``. Raises ``OSError`` or ``ValueError``."""
+    """Returns a host's options, keyed by lower-case name, and the patterns of the ``Host`` lines that match it.
+
+    ``library.load`` must be called first. Raises ``OSError`` or ``ValueError``.
+    """
     from asyncssh.config import SSHClientConfig
 
     config_class: Any = SSHClientConfig

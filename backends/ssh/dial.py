@@ -1,4 +1,4 @@
-"""The connection underneath SSH: name lookup, TCP with kernel keepalives, or a ``ProxyCommand``."""
+"""The transport layer for SSH: DNS lookup, TCP with kernel keepalives, or a ``ProxyCommand``."""
 
 from __future__ import annotations
 
@@ -50,12 +50,12 @@ class Lookups:
             return socket.getaddrinfo(host, port, family, socket.SOCK_STREAM)
 
         try:
-            return await self._pool.run(look_up, limit, f"a look-up of {host}")
+            return await self._pool.run(look_up, limit, f"the lookup of {host}")
         except TimedOut as error:
             raise TimeoutError("name") from error
 
     def close(self) -> None:
-        """Ends the threads."""
+        """Stops the lookup threads."""
         self._pool.close()
 
 
@@ -112,7 +112,7 @@ async def _connect(address: Address) -> socket.socket:
 
 
 def enable_keepalive(connection: socket.socket) -> bool:
-    """Enables TCP keepalive; returns whether the kernel can detect a broken link."""
+    """Enables TCP keepalive. Returns whether the OS also supports ``TCP_USER_TIMEOUT``."""
     with contextlib.suppress(OSError):
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -123,15 +123,15 @@ def enable_keepalive(connection: socket.socket) -> bool:
 
 
 def has_user_timeout() -> bool:
-    """Returns whether the kernel can detect a broken link even with data in flight."""
+    """Returns whether the OS has ``TCP_USER_TIMEOUT``, which detects a dead connection even with data in flight."""
     return hasattr(socket, "TCP_USER_TIMEOUT")
 
 
 def seconds_since_received(connection: socket.socket) -> float:
     """Returns the seconds since the peer's last packet, including ACKs; 0 if the OS does not report it.
 
-    Keepalive probes make an idle peer respond every 3 s. The kernel's own timeout restarts with a write to a dead link,
-    so a write just before it expires would double the detection time.
+    Used to detect a dead link: keepalive probes make even an idle peer respond every 3 s. The kernel's TCP timeout can
+    take twice as long, because it restarts when data is written to the dead link.
     """
     if not hasattr(socket, "TCP_INFO"):
         return 0.0
@@ -158,14 +158,14 @@ _MAX_STDERR_BYTES = 2048
 
 
 class Proxy:
-    """Process of a ``ProxyCommand``. asyncssh could run it, but would mistake its stderr for output of the server."""
+    """A ``ProxyCommand`` subprocess. asyncssh could run it, but would mistake its stderr for server output."""
 
     def __init__(self, command: str) -> None:
         self._command = command
         self._process: asyncio.subprocess.Process | None = None
         self._stderr_task: asyncio.Task[None] | None = None
         self.last_stderr = ""
-        """Last line of its stderr."""
+        """Last line of the subprocess's stderr."""
 
     async def start(self) -> socket.socket:
         """Starts the process and returns the local end of its socket pair. Raises ``OSError``."""
@@ -192,7 +192,7 @@ class Proxy:
         return ours
 
     def end(self) -> None:
-        """Terminates the process group."""
+        """Sends SIGTERM to the ``ProxyCommand``'s process group, without waiting."""
         process = self._process
         if process is not None and process.returncode is None:
             with contextlib.suppress(OSError):

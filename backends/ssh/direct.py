@@ -1,8 +1,8 @@
-"""Sends read requests to an engine directly over channels to its forwarded socket.
+"""Sends read-only Docker API requests directly over SSH channels to the engine's socket.
 
-Through the relay, each request needs a thread, a local connection and the SDK, which with hundreds of nodes costs more
-than SSH itself. Writes, logs and execs still use the relay, as do all requests to an engine that is reached through a
-remote command.
+The alternative is the relay, a local unix socket that is forwarded over SSH, where each request needs a thread, a local
+connection and the Docker SDK. With hundreds of nodes, that costs more than SSH itself. Modifying requests, logs and
+execs still use the relay, as do all requests to an engine that is reached through a remote command.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ class _ChannelHttpConnection(ChannelSession):
         self._channel.write(request)
         while _BLANK_LINE not in data:
             if len(data) > _MAX_HEAD_BYTES or not (more := await self._read(counter)):
-                raise ConnectionError("no complete header")
+                raise ConnectionError("incomplete header")
             data += more
         head, _, self._rest = data.partition(_BLANK_LINE)
         return parse_head(head)
@@ -91,7 +91,9 @@ class _ChannelHttpConnection(ChannelSession):
     async def read_body(
         self, headers: dict[str, str], on_data: Callable[[bytes], object], counter: Counter | None
     ) -> None:
-        """Reads the body to its end. The connection stays ``busy`` unless it can take another request."""
+        """Passes the whole response body to ``on_data``, then clears the connection's ``busy`` flag if it can be
+        reused.
+        """
         chunks = Chunked() if headers.get("transfer-encoding", "").lower() == "chunked" else None
         left = int(headers["content-length"]) if chunks is None and "content-length" in headers else None
         data, self._rest = self._rest, b""
@@ -105,7 +107,7 @@ class _ChannelHttpConnection(ChannelSession):
                 return
             if not (data := await self._read(counter)):
                 if chunks or left:
-                    raise ConnectionError("no complete body")
+                    raise ConnectionError("incomplete body")
                 return
 
     async def read_response(self, status: int, headers: dict[str, str], counter: Counter) -> EngineResponse:
@@ -129,7 +131,7 @@ class _ChannelHttpConnection(ChannelSession):
 
 
 class DirectClient:
-    """Pool of keep-alive HTTP connections to one remote socket."""
+    """Pool of keep-alive HTTP connections to a remote engine's socket, each on its own SSH channel."""
 
     def __init__(self, link: SshLink, path: str) -> None:
         self._link, self._path = link, path
@@ -138,7 +140,10 @@ class DirectClient:
         self._closed = False
 
     async def probe(self) -> None:
-        """Opens a connection for the first request to use. Raises the same errors as ``open_unix``."""
+        """Tests that the remote socket can be opened, and keeps the connection for the first request.
+
+        Raises the same errors as ``open_unix``.
+        """
         self._release(await self._open())
 
     async def get(self, request: bytes, what: str, limit: float, counter: Counter) -> EngineResponse:
@@ -153,9 +158,9 @@ class DirectClient:
     async def follow(
         self, request: bytes, what: str, limit: float, counter: Counter, on_data: Callable[[bytes], object]
     ) -> asyncio.Task[None]:
-        """Opens a streaming response, whose headers must arrive within ``limit`` seconds.
+        """Opens a streaming response and returns the task that passes its body to ``on_data``.
 
-        Returns the task that passes its data to ``on_data``. Raises ``BackendError``.
+        The headers must arrive within ``limit`` seconds. Raises ``BackendError``.
         """
         async with _request_timeout(what, limit, counter):
             connection = await self._acquire()
@@ -204,7 +209,10 @@ class DirectClient:
 
 
 def _abandon(opening: asyncio.Task[_ChannelHttpConnection]) -> None:
-    """Closes a channel that is no longer awaited. Cancelling it while it opens would leave it open forever."""
+    """Closes an SSH channel that finished opening after its request was cancelled.
+
+    Cancelling the open itself would leak the channel.
+    """
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()
 
@@ -220,4 +228,4 @@ async def _request_timeout(what: str, limit: float, counter: Counter) -> AsyncIt
     except TimeoutError as error:
         raise timeout_error(what, limit, error) from error
     except (OSError, ValueError, zlib.error, asyncssh.ChannelOpenError) as error:
-        raise Disconnected(f"The connection to the engine ended during {what}.", original=str(error)) from error
+        raise Disconnected(f"The connection to the engine closed during {what}.", original=str(error)) from error

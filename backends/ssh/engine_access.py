@@ -1,6 +1,6 @@
 """Finds how to reach a machine's engine over SSH: through its forwarded socket, or through a remote command.
 
-A server never says why it refuses a forward, so the reason comes from the command's error.
+SSH servers give no reason for refusing a forward, so the reason is taken from the command's error output.
 """
 
 from __future__ import annotations
@@ -34,40 +34,37 @@ _FACTS = (
 
 @dataclass(frozen=True, slots=True)
 class EngineAccess:
-    """A working route to an engine: either a forwarded ``socket``, or a ``command`` that speaks HTTP on stdin and
-    stdout.
-    """
+    """How to access an engine: a forwarded ``socket``, or a ``command`` that speaks HTTP on stdin and stdout."""
 
     how: str
-    """``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``."""
+    """Access method, for display: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``."""
     socket: str = ""
     command: str = ""
     note: str = ""
-    """Explains why the default socket is not used; empty if it is."""
+    """Explains why the engine is not accessed through the default Docker socket; empty if it is."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Facts:
+class _HostFacts:
     user: str = ""
     groups: tuple[str, ...] = ()
     engine: str = ""
-    """Endpoint of the remote docker CLI, e.g.
-
-    ``unix:///run/docker.sock``; empty if none is configured or the CLI is missing.
+    """Endpoint that the remote docker CLI uses, such as ``unix:///run/docker.sock``; empty if none is configured or the
+    CLI is missing.
     """
     owner: str = ""
 
 
 def facts_command(socket: str) -> str:
-    """Returns the command line that gathers the facts; it prints five lines."""
+    """Returns a shell command that prints the remote user, groups, docker endpoint and socket owner in five lines."""
     return f"sh -c {shlex.quote(_FACTS)} {shlex.quote(socket)}"
 
 
 class EngineAccessFinder:
-    """Finds the route to one engine.
+    """Finds a working way to access one engine. ``sudo`` permits trying ``sudo -n``.
 
-    ``sudo`` permits trying ``sudo -n``. With ``use_remote_context``, the remote docker CLI always chooses the engine,
-    as with ``docker -H ssh://``, not only if the default socket cannot be opened.
+    By default, the remote docker CLI's endpoint is used only if the default socket cannot be opened. With
+    ``use_remote_context`` it is always used, as with ``docker -H ssh://``.
     """
 
     def __init__(
@@ -78,12 +75,12 @@ class EngineAccessFinder:
         self._started = 0.0
         self.steps: list[LoginStep] = []
         self.direct: DirectClient | None = None
-        """Connections to the socket that was found; the caller closes them."""
+        """Connection pool for the forwarded socket, if one was found. The caller must close it."""
 
     async def find(self) -> EngineAccess:
-        """Returns the first route that works.
+        """Returns the first working method of accessing the engine: socket forwarding or ``dial-stdio``.
 
-        Raises ``PermissionRefused`` or ``Unreachable`` with the remote error, or else the connection's.
+        Raises ``PermissionRefused`` or ``Unreachable`` with the remote error message. Connection errors propagate.
         """
         self._started = asyncio.get_running_loop().time()
         if not self._use_remote_context and await self._try_forward(self._socket):
@@ -92,20 +89,20 @@ class EngineAccessFinder:
         engine = self._socket if self._explicit_socket else facts.engine.removeprefix("unix://") or self._socket
         other = engine != self._socket
         if engine.startswith("/") and (self._use_remote_context or other) and await self._try_forward(engine):
-            return EngineAccess("ssh", socket=engine, note=f"The docker command there uses {engine}." if other else "")
+            return EngineAccess("ssh", socket=engine, note=f"The remote docker CLI uses {engine}." if other else "")
         option = f"--host {shlex.quote(f'unix://{self._socket}')} " if self._explicit_socket else ""
         command = f"docker {option}system dial-stdio"
         reason = await self._try_command("dial-stdio", command)
         if reason is None:
             why = f"Its sshd does not forward {engine if other else 'the socket'}"
             if not engine.startswith("/"):
-                why = "The docker command there speaks for its engine" + (f", {engine}" if "://" in engine else "")
-            note = f"{why}: each connection takes 100 to 200 ms."
+                why = "The remote docker CLI relays to its engine" + (f", {engine}" if "://" in engine else "")
+            note = f"{why}: each connection uses docker system dial-stdio and takes 100 to 200 ms."
             return EngineAccess("ssh, dial-stdio", command=command, note=note)
         if self._sudo:
             refused = await self._try_command("sudo", f"sudo -n {command}")
             if refused is None:
-                note = f"{facts.user or self._link.target.user} may not open the socket; sudo asks for no password."
+                note = f"{facts.user or self._link.target.user} has no access to the socket; using passwordless sudo."
                 return EngineAccess("ssh, with sudo", command=f"sudo -n {command}", note=note)
             raise self._access_error(facts, reason, refused)
         raise self._access_error(facts, reason, "")
@@ -117,14 +114,14 @@ class EngineAccessFinder:
         try:
             await direct.probe()
         except asyncssh.ChannelOpenError:
-            self._record_step("forward", False, f"the server does not open {path}; it gives no reason")
+            self._record_step("forward", False, f"the server refused to open {path}, without a reason")
             return False
         self.direct = direct
         self._record_step("forward", True, path)
         return True
 
     async def _try_command(self, name: str, command: str) -> str | None:
-        """Returns ``None`` if an engine responds through the command, else the error output."""
+        """Pings the engine through a remote ``command``. Returns ``None`` on success, else the error message."""
         collector = Collector(until=b"\r\n\r\n")
         await run_collecting(self._link, command, collector, stdin=_PING, limit=_TIMEOUT, end_input=False)
         if collector.stdout.startswith(b"HTTP/1."):
@@ -133,47 +130,51 @@ class EngineAccessFinder:
         output = (
             collector.stderr.decode("utf-8", "replace").strip() or collector.stdout.decode("utf-8", "replace").strip()
         )
-        reason = output.splitlines()[-1].strip() if output else f"it ended with exit code {collector.status}"
+        reason = output.splitlines()[-1].strip() if output else f"it exited with code {collector.status}"
         reason = reason.removeprefix("failed to open the raw stream connection: ")
         self._record_step(name, False, reason)
         return reason
 
-    async def _facts(self) -> _Facts:
+    async def _facts(self) -> _HostFacts:
         try:
             done = await run(self._link, facts_command(self._socket), limit=_TIMEOUT, cap=8192)
         except Unreachable:
-            return _Facts()  # commands are not allowed: dial-stdio will report it
+            return _HostFacts()  # commands are not allowed: dial-stdio will report it
         lines = done.stdout.decode("utf-8", "replace").splitlines()
         if len(lines) < 5:
-            return _Facts()
+            return _HostFacts()
         user, groups, host, context, owner = (line.strip() for line in lines[-5:])
-        return _Facts(user, tuple(groups.split()), context or host, owner)
+        return _HostFacts(user, tuple(groups.split()), context or host, owner)
 
-    def _access_error(self, facts: _Facts, reason: str, sudo_reason: str) -> BackendError:
+    def _access_error(self, facts: _HostFacts, reason: str, sudo_reason: str) -> BackendError:
         target = self._link.target
         user, where = facts.user or target.user, target.host
         original = f"{reason}; {sudo_reason}" if sudo_reason else reason
         if "permission denied" in reason.lower():
-            owned = f" It belongs to {facts.owner}." if facts.owner else ""
+            owned = f" The socket is owned by {facts.owner}." if facts.owner else ""
             groups = f" {user} is in: {', '.join(facts.groups)}." if facts.groups else ""
             hint = f"{owned}{groups}".strip()
             if sudo_reason:
-                hint += f" sudo says: {sudo_reason}."
+                hint += f" sudo failed: {sudo_reason}."
             elif not self._sudo:
-                hint += " Allowing sudo in the mapping may help where it asks for no password."
-            hint += f" To join: {command_line('sudo usermod -aG docker', user)}, which means being root there."
+                hint += " If sudo needs no password there, allow it in the SSH settings."
+            hint += f" To join the docker group (equivalent to root): {command_line('sudo usermod -aG docker', user)}"
             return PermissionRefused(
-                f"The login works, but {user} may not use the engine of {where}.", hint=hint.strip(), original=original
+                f"The login works, but {user} has no permission to use the engine on {where}.",
+                hint=hint.strip(),
+                original=original,
             )
         if "command not found" in reason or "not found" in reason:
             return Unreachable(
-                f"The login at {where} works, but it forwards no socket and has no docker command: {reason}.",
-                hint="AllowStreamLocalForwarding and AllowTcpForwarding in its sshd_config, or docker in the path"
-                " of logins without a terminal, would do.",
+                f"The login at {where} works, but sshd does not forward the socket and docker is not found: {reason}.",
+                hint=(
+                    "Enable AllowStreamLocalForwarding and AllowTcpForwarding in its sshd_config, "
+                    "or add docker to the PATH of non-interactive logins."
+                ),
                 original=original,
             )
         return Unreachable(
-            f"The login at {where} works, but no engine answers there: {reason}.",
+            f"The login at {where} works, but no engine responds there: {reason}.",
             hint="Is Docker running there? systemctl status docker",
             original=original,
         )

@@ -1,8 +1,8 @@
-"""Tracks whether a keep-alive HTTP connection is idle, from its bytes alone.
+"""Tracks whether a keep-alive HTTP connection is idle by inspecting its traffic.
 
-Every connection that goes through a remote command holds an SSH session, even between requests. When sessions run
-short, an idle connection is closed to make room for another (RFC 9112, 9.3.1 allows either side to), and its client
-reconnects when needed.
+Every connection that goes through a remote command occupies an SSH session, even between requests. When no session is
+free, an idle connection is closed to free one (RFC 9112, 9.3.1 allows either side to do so), and its client reconnects
+when needed.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import re
 
 from backends.engine.chunks import Chunked
 from backends.errors import BadResponse
-from backends.ssh.sessions import Use
+from backends.ssh.sessions import SessionUse
 
 _MAX_LINE_BYTES = 16 * 1024
 _FOLLOWS = re.compile(rb"(^|&)follow=(1|true)\b", re.IGNORECASE)
@@ -29,35 +29,35 @@ _LONG_LIVED = (
 )
 
 
-def classify_request(data: bytes) -> Use | None:
-    """Classifies the request that starts with ``data``; returns ``None`` until its first line is complete.
+def classify_request(data: bytes) -> SessionUse | None:
+    """Classifies the HTTP request that starts with ``data`` as short, long-lived, or a droppable stream such as events.
 
-    Anything that is not an HTTP request counts as long-lived.
+    Returns ``None`` until its first line is complete. Anything that is not an HTTP request counts as long-lived.
     """
     line, end, _ = data.partition(b"\r\n")
     if not end:
-        return None if len(line) < _MAX_LINE_BYTES and line[:1].isalpha() else Use.LONG
+        return None if len(line) < _MAX_LINE_BYTES and line[:1].isalpha() else SessionUse.LONG
     parts = line.split(b" ")
     if len(parts) != 3 or not parts[2].startswith(b"HTTP/"):
-        return Use.LONG
+        return SessionUse.LONG
     path, _, query = parts[1].partition(b"?")
     if path.endswith(b"/events"):
-        return Use.SPARE
+        return SessionUse.SPARE
     if path.endswith(b"/stats"):
-        return Use.SHORT if _ONCE.search(query) else Use.SPARE
+        return SessionUse.SHORT if _ONCE.search(query) else SessionUse.SPARE
     if path.endswith(b"/logs"):
-        return Use.LONG if _FOLLOWS.search(query) else Use.SHORT
+        return SessionUse.LONG if _FOLLOWS.search(query) else SessionUse.SHORT
     hijacked = path.endswith(b"/start") and b"/exec/" in path
-    return Use.LONG if hijacked or path.endswith(_LONG_LIVED) else Use.SHORT
+    return SessionUse.LONG if hijacked or path.endswith(_LONG_LIVED) else SessionUse.SHORT
 
 
 _MAX_HEAD_BYTES = 64 * 1024
 
 
-class Exchange:
-    """Observes both directions of a connection.
+class IdleTracker:
+    """Observes the traffic on a keep-alive HTTP connection to tell when it is idle.
 
-    It is ``idle`` after a complete response, and never again once it stops being plain HTTP.
+    The connection is ``idle`` after each complete response. Once it stops carrying plain HTTP, it is never idle again.
     """
 
     def __init__(self) -> None:

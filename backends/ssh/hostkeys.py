@@ -44,8 +44,11 @@ _UNREADABLE_HINT = (
 
 @dataclass(frozen=True, slots=True)
 class HostKeyEntry:
-    """Line of a known_hosts file, its key not parsed yet. ``marker`` is ``cert-authority``, ``revoked`` or empty;
-    ``names`` are its patterns as written; ``key`` is type and base64, without the comment."""
+    """A line of a known_hosts file, with the key still unparsed.
+
+    ``marker`` is ``cert-authority``, ``revoked`` or empty. ``names`` contains the host patterns as written. ``key`` is
+    the key type and base64 data, without the comment.
+    """
 
     file: str
     line: int
@@ -58,8 +61,9 @@ class HostKeyEntry:
 class Trust:
     """Known keys of one host.
 
-    ``own`` are the lines for exactly this host, including its port if that is not 22, since only they can prove a
-    change; an unreadable key is ``None``. ``unread`` lists the unreadable files, with the reason.
+    ``own`` contains the known_hosts lines that match this exact host, including its port if that is not 22. Only these
+    lines can prove that a key changed. An unparsable key is ``None``. ``unread`` lists the unreadable files, with the
+    reason.
     """
 
     keys: tuple[SSHKey, ...]
@@ -71,8 +75,8 @@ class Trust:
     def algorithms(self, configured: Sequence[str]) -> list[str]:
         """Returns the host key algorithms to offer.
 
-        Known types come first, so that a host with several keys presents the known one. The others follow, so that a
-        changed type is reported as a key change rather than a negotiation failure.
+        The types of the host's keys in known_hosts come first, so that a host with several keys presents a known one.
+        The other types follow, so that a changed type is reported as a key change rather than a negotiation failure.
         """
         from asyncssh.public_key import get_default_certificate_algs, get_default_public_key_algs
 
@@ -88,7 +92,7 @@ class Trust:
 
 
 class _File:
-    """Lines of a known_hosts file, indexed so that each of hundreds of hosts is not matched against every line."""
+    """Lines of a known_hosts file, indexed so that a host lookup need not scan every line."""
 
     def __init__(self, entries: Iterable[HostKeyEntry] = ()) -> None:
         self.entries = tuple(entries)
@@ -112,7 +116,7 @@ class _File:
 
 
 class KnownHosts:
-    """Cache of all known_hosts files, read again only after a change."""
+    """Cache of all known_hosts files. A file is reloaded only when it changes."""
 
     def __init__(self) -> None:
         self._files: dict[str, tuple[tuple[int, int], _File]] = {}
@@ -147,7 +151,7 @@ class KnownHosts:
     def rejection_error(
         self, target: SshTarget, trust: Trust, server_key: SSHKey, original: str = ""
     ) -> HostKeyRefused:
-        """Returns the error for an untrusted key: revoked, changed or unknown."""
+        """Returns the error to raise for an untrusted host key, saying whether it is revoked, changed or unknown."""
         details: dict[str, Any] = {
             "original": original,
             "fingerprint": server_key.get_fingerprint(),
@@ -156,21 +160,21 @@ class KnownHosts:
         }
         if server_key in trust.revoked:
             return HostKeyRevoked(
-                f"The host key that {target.key_name} shows is marked as revoked.",
-                hint="The key may be stolen. Do not use that machine before asking whoever revoked it.",
+                f"The host key of {target.key_name} is marked as revoked.",
+                hint="The key may be stolen. Do not use this machine until you have asked whoever revoked it.",
                 **details,
             )
         known_as = self._known_as(target, server_key)
         same_type = [pair for pair in trust.own if pair[1] and pair[1].algorithm == server_key.algorithm]
         for entry, key in same_type or trust.own:
-            what = f"The host key of {target.key_name} has changed"
+            summary = f"The host key of {target.key_name} has changed"
             if key is None:
-                what = f"The known key of {target.key_name} cannot be read, so that the one shown is not trusted"
+                summary = f"The known key of {target.key_name} cannot be read, so the key it presented is not trusted"
             return HostKeyChanged(
-                f"{what}: it is not connected, and nothing was sent to it.",
-                hint="If the machine was set up anew, take the old key out: "
+                f"{summary}: not connected, and nothing was sent to it.",
+                hint="If the machine was reinstalled, remove the old key: "
                 + command_line("ssh-keygen -R", target.key_name, "-f", str(entry.file)),
-                old_fingerprint=key.get_fingerprint() if key else "a key that cannot be read here",
+                old_fingerprint=key.get_fingerprint() if key else "an unreadable key",
                 old_algorithm=key.get_algorithm() if key else entry.key.partition(" ")[0],
                 file=entry.file,
                 line=entry.line,
@@ -183,10 +187,10 @@ class KnownHosts:
                 hint=_UNREADABLE_HINT,
                 **details,
             )
+        compare = "Compare it on the machine itself: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
         return HostKeyUnknown(
-            f"The host key of {target.key_name} is not known here: {details['fingerprint']}.",
-            hint=own_container.hint(own_container.Part.SSH)
-            or "Compare it on the machine itself: ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub",
+            f"The host key of {target.key_name} is unknown: {details['fingerprint']}.",
+            hint=f"{own_container.hint(own_container.HostResource.SSH)} {compare}".lstrip(),
             key=server_key.export_public_key("openssh").decode().strip(),
             known_as=known_as,
             **details,
@@ -204,7 +208,7 @@ class KnownHosts:
                     yield entry
 
     def _known_as(self, target: SshTarget, server_key: SSHKey) -> tuple[str, ...]:
-        """Finds other known_hosts entries with the same key."""
+        """Returns the other hosts that known_hosts lists with ``server_key``, each with its file and line."""
         data = server_key.export_public_key("openssh").decode().split()[1]
         other_names: dict[str, None] = {}
         for path in (*target.known_hosts, *target.system_known_hosts):
@@ -216,7 +220,10 @@ class KnownHosts:
         return tuple(other_names)[:_MAX_KNOWN_AS]
 
     def _file(self, path: str) -> _File:
-        """Reads a file; a missing file counts as empty, as in OpenSSH. Raises ``OSError`` if it is unreadable."""
+        """Returns a parsed known_hosts file. A missing file counts as empty, as in OpenSSH.
+
+        Raises ``OSError`` if the file is unreadable.
+        """
         try:
             status = os.stat(path)
         except (FileNotFoundError, NotADirectoryError):
@@ -232,15 +239,17 @@ class KnownHosts:
 
 
 def remember(target: SshTarget, key: str) -> str:
-    """Appends a host key, a line like ``ssh-ed25519 AAAA…``, to the user's known_hosts, where ssh will find it too.
-    Returns the file. Raises ``Unreachable`` where it cannot be written."""
+    """Appends a host key (``ssh-ed25519 AAAA…``) to the user's known_hosts file, which ssh also uses.
+
+    Returns the file's path. Raises ``Unreachable`` if the file cannot be written.
+    """
     name = target.key_name
     if not target.known_hosts:
-        raise Unreachable("The key cannot be remembered: SSH's configuration names no known_hosts file of yours.")
+        raise Unreachable("Cannot save the key: the SSH config names no user known_hosts file.")
     path = target.known_hosts[0]
     fields = key.split()
     if len(fields) < 2 or any(c.isspace() or c in ",*?!|#@" for c in name):
-        raise Unreachable(f"{name!r} cannot be written into {path}.")
+        raise Unreachable(f"{name!r} cannot be written to {path}.")
     line = f"{hash_name(name) if target.hash_known_hosts else name} {fields[0]} {fields[1]}\n"
     try:
         folder = os.path.dirname(path)
@@ -250,7 +259,7 @@ def remember(target: SshTarget, key: str) -> str:
             status = os.fstat(file.fileno())
             if not stat.S_ISREG(status.st_mode):
                 raise Unreachable(
-                    f"The key cannot be remembered: SSH's configuration keeps known hosts in {path}.",
+                    f"Cannot save the key: the SSH config stores known hosts in {path}.",
                     hint="Correct UserKnownHostsFile for this host.",
                 )
             if status.st_size:
@@ -259,7 +268,7 @@ def remember(target: SshTarget, key: str) -> str:
                     line = f"\n{line}"
             file.write(line.encode())
     except OSError as error:
-        raise Unreachable(f"The key cannot be remembered in {path}: {error.strerror}.", original=str(error)) from error
+        raise Unreachable(f"Cannot save the key to {path}: {error.strerror}.", original=str(error)) from error
     return path
 
 
@@ -279,9 +288,10 @@ def _entries(path: str, data: bytes) -> Iterator[HostKeyEntry]:
 
 
 def _lines(data: bytes) -> Iterator[tuple[int, list[str]]]:
-    """Yields the line number and fields of each entry.
+    """Yields the line number and fields of each entry in a known_hosts or revoked keys file.
 
-    Tolerates byte-order marks, any line ending, comments in any encoding, and NUL bytes (from a power cut, or UTF-16).
+    Tolerates byte-order marks, any line ending, comments in any encoding, and NUL bytes (caused by a power failure or
+    UTF-16).
     """
     for mark in _BOMS:
         data = data.removeprefix(mark)
@@ -292,7 +302,7 @@ def _lines(data: bytes) -> Iterator[tuple[int, list[str]]]:
 
 
 def _parse_key(text: str) -> SSHKey | None:
-    """Parses the key of ``type base64``; returns ``None`` for a damaged one, or a type that asyncssh does not know."""
+    """Parses a key in ``type base64`` form; returns ``None`` if it is malformed or of an unsupported type."""
     import asyncssh
 
     with contextlib.suppress(ValueError):
@@ -303,9 +313,7 @@ def _parse_key(text: str) -> SSHKey | None:
 
 
 def _is_unsupported_type(text: str) -> bool:
-    """Returns whether ``text`` is a complete key of a type that asyncssh does not support, which no host can present
-    here.
-    """
+    """Returns whether ``text`` is a well-formed public key of a type that asyncssh does not support."""
     from asyncssh.public_key import get_certificate_algs, get_public_key_algs
 
     name, _, data = text.encode().partition(b" ")
@@ -318,13 +326,13 @@ def _is_unsupported_type(text: str) -> bool:
 
 
 def _cannot_verify_message(target: SshTarget, unread: Iterable[str]) -> str:
-    return f"Whether {target.key_name} shows its known key cannot be checked: {', '.join(unread)}."
+    return f"Cannot verify the host key of {target.key_name}: {', '.join(unread)}."
 
 
 def _unreadable_error(what: str, affected: str) -> HostKeyRefused:
     return HostKeyRefused(
-        f"{what} that cannot be read, so that {affected} is trusted.",
-        hint="Correct that line: the type of the key, a blank, and its base64 text.",
+        f"{what} that cannot be read, so {affected} is trusted.",
+        hint="Correct that line: the key type, a space, and its base64 text.",
     )
 
 
@@ -342,7 +350,7 @@ def _revoked(target: SshTarget) -> Iterator[SSHKey]:
         if data.startswith(_KRL):
             raise HostKeyRefused(
                 f"The list of revoked host keys {path} is a KRL, which cannot be read here.",
-                hint="A text file with one public key a line can; see RevokedHostKeys in ssh_config(5).",
+                hint="Use a text file with one public key per line; see RevokedHostKeys in ssh_config(5).",
             )
         for number, fields in _lines(data):
             text = " ".join(fields[:2])
@@ -380,7 +388,7 @@ def _pattern(text: str) -> re.Pattern[str]:
 
 
 def is_malformed_hash(names: str) -> bool:
-    """Returns whether ``names`` is an unreadable hashed name, which could be any host."""
+    """Returns whether ``names`` is a malformed hashed host name, which could match any host."""
     return names.startswith("|") and _split_hash(names) is None
 
 
@@ -390,7 +398,7 @@ def _hash_matches(names: str, host: str) -> bool:
 
 
 def _hash_test(salt: bytes, digest: bytes) -> Callable[[bytes], bool]:
-    """Returns a predicate that checks names against a hash; the salt is processed only once."""
+    """Returns a function that tests whether a host name matches a hashed known_hosts entry."""
     salted = hmac.new(salt, digestmod=hashlib.sha1)
 
     def is_match(name: bytes) -> bool:
@@ -402,7 +410,7 @@ def _hash_test(salt: bytes, digest: bytes) -> Callable[[bytes], bool]:
 
 
 def _split_hash(names: str) -> tuple[bytes, bytes] | None:
-    """Splits ``|1|salt|digest`` into (salt, digest)."""
+    """Splits a hashed known_hosts name, ``|1|salt|digest``, into (salt, digest); ``None`` if it is malformed."""
     parts = names.split("|")
     if len(parts) != 4 or parts[1] != "1":
         return None

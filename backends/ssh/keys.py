@@ -1,4 +1,4 @@
-"""Local and agent private keys, each offered to the server before prompting for its passphrase.
+"""Loads private keys, and defers passphrase prompts until the server has accepted the public key.
 
 The server sees the public key first and reports whether it would accept it; only then is the passphrase needed. OpenSSH
 key files contain the public key unencrypted (PROTOCOL.key); other formats have a ``.pub`` file next to them.
@@ -31,10 +31,10 @@ _MAX_KEY_BYTES = 256 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """The parts of a key file that can be read without a passphrase.
+    """The parts of an SSH key file that can be read without a passphrase.
 
-    ``private`` is ``None`` if the key is encrypted, or if the file has only a public key, whose private key an agent
-    may hold. ``skip_reason`` explains why the private key is not used, by ssh either; it is usually empty.
+    ``private`` is ``None`` if the key is encrypted, or if the file contains only a public key (the private key may be
+    in an agent). If ssh would ignore the file, for example because other users can read it, ``skip_reason`` says why.
     """
 
     path: str
@@ -47,7 +47,7 @@ class Identity:
 
 
 class KeyRing:
-    """Cache of key files, read again only after a change, and decrypted once for all connections."""
+    """Cache of key files. Each file is reloaded only when it changes, and decrypted once for all connections."""
 
     def __init__(self, answers: Answers) -> None:
         self._answers = answers
@@ -56,7 +56,7 @@ class KeyRing:
         self._locks: dict[str, asyncio.Lock] = {}
 
     async def identities(self, target: SshTarget) -> list[Identity]:
-        """Returns the existing key files of a target, in order, each with its certificates."""
+        """Loads the key files configured for a target, in order, each with its certificates. Skips missing files."""
         loaded = [await self._identity(path) for path in dict.fromkeys(target.keys)]
         extra = [await self._identity(path) for path in target.certificates]
         certificates = [c for identity in extra if identity for c in identity.certificates]
@@ -69,7 +69,7 @@ class KeyRing:
         return identities
 
     def unlocked(self, identity: Identity) -> SSHKey | None:
-        """Returns the private key, if no passphrase is needed any more."""
+        """Returns the private key if it is unencrypted or already decrypted, else ``None``."""
         return identity.private or self._unlocked.get((identity.path, identity.data))
 
     def declined(self, identity: Identity) -> bool:
@@ -96,7 +96,7 @@ class KeyRing:
                 key = await asyncio.to_thread(_decrypt, identity.data, passphrase)
                 if key is None:
                     self._answers.drop(question.key)
-                    problem = "This passphrase does not open the key."
+                    problem = "Wrong passphrase for this key."
                 else:
                     self._unlocked[identity.path, identity.data] = key
             return self.unlocked(identity)
@@ -143,12 +143,15 @@ def _load_identity(path: str) -> Identity | None:
 
 
 def _permissions_warning(path: str, status: os.stat_result) -> str:
-    """Returns a warning if others can access the key, like OpenSSH's ``sshkey_perm_ok``. Files of other owners pass."""
+    """Returns a warning if other users can access the key, like OpenSSH's ``sshkey_perm_ok``. Files owned by other
+    users are not checked.
+    """
     if status.st_uid != os.getuid() or not status.st_mode & 0o077:
         return ""
     mode = stat.S_IMODE(status.st_mode)
     return (
-        f"The key {path} is not used, as others may get at it (mode {mode:04o}): chmod 600 {quoting.quote_path(path)}"
+        f"The key {path} is ignored because others can access it (mode {mode:04o}): "
+        f"chmod 600 {quoting.quote_path(path)}"
     )
 
 
@@ -209,7 +212,7 @@ def public_line(data: bytes) -> str:
 def _string(data: bytes) -> tuple[bytes, bytes]:
     (length,) = struct.unpack_from(">I", data)
     if len(data) < 4 + length:
-        raise struct.error("cut short")
+        raise struct.error("truncated")
     return data[4 : 4 + length], data[4 + length :]
 
 
@@ -230,11 +233,11 @@ def _with_certificates(identity: Identity, extra: Sequence[SSHCertificate]) -> I
 
 
 Sign = Callable[[bytes, bytes], Awaitable[bytes]]
-"""(data, signature algorithm) to signature."""
+"""Callback that takes the data and a signature algorithm, and returns the signature."""
 
 
 def offer(public: SSHKey, certificate: SSHCertificate | None, sign: Sign) -> SSHKeyPair:
-    """Creates a key pair that is offered by its public key, and signs only once the server would accept it."""
+    """Creates a key pair that presents ``public`` to the server, and calls ``sign`` only if the server accepts it."""
     return _pair_class()(public, certificate, sign)
 
 
@@ -243,7 +246,7 @@ def _pair_class() -> Callable[[SSHKey, SSHCertificate | None, Sign], SSHKeyPair]
     import asyncssh
 
     class DeferredKeyPair(asyncssh.SSHKeyPair):
-        """Key pair with ``sign_async``, which asyncssh awaits where it exists."""
+        """Key pair that implements ``sign_async``, which asyncssh awaits if it is defined."""
 
         _key_type = "local"
 

@@ -23,7 +23,7 @@ async def load() -> None:
 
 @functools.cache
 def _import_future() -> Future[None]:
-    """Returns the one import shared by all callers.
+    """Starts importing asyncssh on a thread, once, and returns a future that completes with the import.
 
     ``sys.modules`` cannot show completion: a module is listed as soon as it starts executing.
     """
@@ -31,10 +31,11 @@ def _import_future() -> Future[None]:
 
 
 def _import_and_patch() -> None:
-    """Imports asyncssh and disables, process-wide, two things that it does for each packet.
+    """Imports asyncssh and disables two kinds of per-packet overhead, process-wide.
 
-    It formats a line for its packet log, which is never enabled here. It also sends an empty packet first, which
-    protects CBC ciphers (RFC 4251, 9.3.1) and is kept only for those; OpenSSH sends none.
+    asyncssh formats a line for its packet log, which is never enabled here. It also precedes each packet with an empty
+    one to protect CBC ciphers (RFC 4251, 9.3.1). The patch keeps that packet only for CBC ciphers; OpenSSH never sends
+    it.
     """
     from asyncssh.connection import SSHConnection
     from asyncssh.constants import MSG_IGNORE

@@ -1,8 +1,9 @@
-"""The asyncssh client of one login: supplies keys, agent signatures and the user's cached answers.
+"""The asyncssh client for one login. Supplies keys, agent signatures and the user's cached answers to prompts.
 
-The user is not prompted while a connection is open, since servers drop a login after two minutes and newer ones
-penalize it. A missing answer ends the attempt with ``InputRequired``; the prompt stays open without a connection, and
-the next attempt uses the answer. Only the server's own prompts are shown immediately, with a timeout.
+The user is not prompted while a connection is open, since servers drop an unfinished login after two minutes and newer
+ones penalize the client. Instead, a missing password or passphrase ends the attempt with ``InputRequired``; the user is
+then prompted, and the next attempt uses the answer. Only the server's own (keyboard-interactive) prompts are shown
+immediately, with a timeout.
 """
 
 from __future__ import annotations
@@ -31,13 +32,14 @@ Pause = Callable[[], AbstractAsyncContextManager[None]]
 
 
 class Login:
-    """Replaces ``asyncssh.SSHClient``: asyncssh calls its methods without looking at its class."""
+    """Duck-typed implementation of ``asyncssh.SSHClient``."""
 
     def __init__(
         self, target: SshTarget, answers: Answers, keyring: KeyRing, pause: Pause, on_start: Callable[[], None]
     ) -> None:
-        """``pause`` suspends the attempt's timeout while the user types; ``on_start`` is called when the server starts
-        the login.
+        """``pause`` suspends the connection attempt's timeout while the user types.
+
+        ``on_start`` is called when the server starts authentication.
         """
         self._target, self._answers = target, answers
         self._pause, self._on_start = pause, on_start
@@ -48,17 +50,20 @@ class Login:
         self._kbdint_tried = False
         self._prompt_future: asyncio.Future[str | None] | None = None
         self.pending: InputRequired | None = None
-        """Prompt that was open when the connection ended; the next attempt takes it over and resets this to
-        ``None``.
+        """The prompt that the user has not answered yet.
+
+        It stays open if the connection ends, so that the next login attempt can use the answer.
         """
         self.untrusted_key: SSHKey | None = None
         self.server = ""
-        """Software version of the server with that key."""
+        """Software version of the SSH server, recorded if it presents an untrusted host key."""
         self.on_end: Callable[[], None] | None = None
         """Called when the connection has ended, even if it was never established."""
         self.on_lost: Callable[[Exception | None], None] | None = None
         self.phase = "greeting"
-        """``greeting`` until the server starts the login, then ``login``, then ``open``."""
+        """Phase of the SSH connection: ``greeting`` before authentication, ``login`` during it, and ``open``
+        afterwards.
+        """
         self.record = LoginRecord()
         self._offers = KeyOffers(target, keyring, self.record)
         self.offered: dict[str, None] = {}
@@ -79,14 +84,17 @@ class Login:
         """Ignores debug messages."""
 
     def validate_host_public_key(self, host: str, addr: str, port: int, key: SSHKey) -> bool:
-        """Called for untrusted keys. Must not be async: a coroutine is truthy, so every key would be accepted."""
+        """Records and rejects a host key that is not in known_hosts.
+
+        Must not be async: a coroutine is truthy, so every key would be accepted.
+        """
         self.untrusted_key = key
         if self._connection is not None:
             self.server = str(self._connection.get_extra_info("server_version") or "")
         return False
 
     def validate_host_ca_key(self, host: str, addr: str, port: int, key: SSHKey) -> bool:
-        """Called for certificates of an untrusted authority."""
+        """Rejects a host certificate signed by an untrusted CA."""
         return False
 
     def auth_banner_received(self, msg: str, lang: str) -> None:
@@ -98,10 +106,10 @@ class Login:
     def auth_completed(self) -> None:
         self.phase = "open"
         if not self.record.used:
-            self.record.used = "no login"
+            self.record.used = "no auth"
 
     async def public_key_auth_requested(self) -> list[SSHKeyPair] | None:
-        """Returns all key pairs at once, the agent's first; ``None`` when they have been tried."""
+        """Returns all key pairs on the first call, agent keys first, and ``None`` on later calls."""
         self._record_method("publickey")
         if self._keys_offered or "publickey" not in self._target.methods:
             return None
@@ -119,14 +127,14 @@ class Login:
 
     def password_change_requested(self, prompt: str, lang: str) -> object:
         """Declines to change the password."""
-        self.record.withheld.append("The server wants the password to be changed: log in once with ssh.")
+        self.record.withheld.append("The server requires a password change: log in once with ssh.")
         return NotImplemented
 
     def password_changed(self) -> None:
-        """Never called, see above."""
+        """Never called, since password changes are declined."""
 
     def password_change_failed(self) -> None:
-        """Never called, see above."""
+        """Never called, since password changes are declined."""
 
     def kbdint_auth_requested(self) -> str | None:
         """Returns ``""`` to try keyboard-interactive, ``None`` to skip it."""
@@ -140,7 +148,9 @@ class Login:
     async def kbdint_challenge_received(
         self, name: str, instructions: str, lang: str, prompts: list[tuple[str, bool]]
     ) -> list[str] | None:
-        """Answers the server's prompts; ``None`` gives up. A challenge without prompts expects ``[]``."""
+        """Returns the answers to the server's prompts, or ``None`` to give up. A challenge without prompts expects
+        ``[]``.
+        """
         answers: list[str] = []
         for prompt, echo in prompts:
             hidden = not echo and "password" in prompt.lower() and not _CODE.search(prompt)
@@ -158,7 +168,7 @@ class Login:
     # -- afterwards -------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Closes the agent, and withdraws an open question in ``pending`` that no attempt took over."""
+        """Closes the ssh-agent connection, and cancels the open prompt unless the next attempt is waiting for it."""
         self._connection = None
         if self._prompt_future is not None and self.pending is not None:
             self._prompt_future.cancel()
@@ -169,7 +179,7 @@ class Login:
         if self._password_tried:
             self._answers.drop((QuestionKind.PASSWORD, str(self._target)))
 
-    # -- what is typed ----------------------------------------------------------------------------------
+    # -- user input -------------------------------------------------------------------------------------
 
     async def _password(self, prompt: str) -> str | None:
         question = Question(
@@ -183,7 +193,7 @@ class Login:
         if self._password_tried:
             return None
         if self._target.batch or self._answers.declined(question.key):
-            self.record.withheld.append(f"The password of {self._target} was not given.")
+            self.record.withheld.append(f"No password was entered for {self._target}.")
             return None
         password = self._answers.cached(question.key)
         if password is None:
@@ -205,11 +215,11 @@ class Login:
             problem=" ".join(self.record.withheld),
         )
         if self._target.batch or self._answers.declined(question.key):
-            self.record.withheld.append(f"What {self._target} asks for was not given.")
+            self.record.withheld.append(f"The prompt from {self._target} was not answered.")
             return None
         answer_future = asyncio.ensure_future(self._answers.get(question))
         # If the server disconnects in the meantime, the prompt stays open and the next attempt uses the answer.
-        self.pending = InputRequired(f"what {self._target} asks for", lambda: answer_future)
+        self.pending = InputRequired(f"the prompt from {self._target}", lambda: answer_future)
         self._prompt_future = answer_future
         async with self._pause():
             await asyncio.wait([answer_future], timeout=PROMPT_TIMEOUT)

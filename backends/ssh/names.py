@@ -1,8 +1,8 @@
 """Validates untrusted host names, user names and ports.
 
-Names come from the swarm, where every node chooses its own. A leading dash would make one an ``ssh`` option, and
-``$(…)`` would run a command in a ``ProxyCommand``. OpenSSH rejects such names since 9.6 (``valid_hostname`` and
-``valid_ruser`` in ssh.c); here they never get that far.
+Names come from the swarm, where every node chooses its own. A name with a leading dash would be parsed as an ``ssh``
+option, and ``$(…)`` would run a command in a ``ProxyCommand``. OpenSSH rejects such names since 9.6 (``valid_hostname``
+and ``valid_ruser`` in ssh.c); this module rejects them before they reach ssh.
 """
 
 from __future__ import annotations
@@ -86,7 +86,9 @@ def parse_hop(text: str) -> SshHop:
 
 
 def parse_hops(text: str) -> tuple[SshHop, ...]:
-    """Parses a jump chain, ``a,b``; ``none`` and an empty text mean no jumps. Raises ``ValueError``."""
+    """Parses a comma-separated list of jump hosts; ``none`` or an empty string means no jump hosts. Raises
+    ``ValueError``.
+    """
     if not text or text.lower() == "none":
         return ()
     return tuple(parse_hop(part) for part in text.split(","))

@@ -1,6 +1,6 @@
-"""Public keys to offer to a server: the agent's first, then key files.
+"""Selects the keys to offer to a server: agent keys first, then key files.
 
-A key signs only once the server would accept it.
+A key is used for signing only after the server has accepted its public key.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ class InputRequired(Exception):
 
 @dataclass
 class LoginRecord:
-    """What a login tried, for reports and error messages."""
+    """The authentication methods that a login tried, for reports and error messages."""
 
     used: str = ""
-    """Last method that signed or was sent: ``agent key``, ``key ~/.ssh/id``, ``certificate``, ``password``."""
+    """The last credential used: ``agent key``, ``key ~/.ssh/id``, ``certificate`` or ``password``."""
     tried: list[str] = field(default_factory=list)
-    """Everything that was offered."""
+    """All credentials that were offered."""
     withheld: list[str] = field(default_factory=list)
     """Why methods that might have worked were unavailable: a declined password, an unresponsive agent, a key file that
     is unreadable or too permissive.
@@ -55,9 +55,9 @@ class KeyOffers:
         self._agent: SSHAgentClient | None = None
 
     async def pairs(self) -> list[SSHKeyPair]:
-        """Returns all key pairs in the order they are offered.
+        """Returns the key pairs to offer to the SSH server: ssh-agent keys first, then key files.
 
-        Raises ``InputRequired`` for a key that cannot even be offered without its passphrase.
+        Raises ``InputRequired`` for a key file whose public key cannot be read without the passphrase.
         """
         identities = await self._keyring.identities(self._target)
         pairs = await self._agent_pairs(identities)
@@ -68,14 +68,14 @@ class KeyOffers:
         return pairs
 
     def close(self) -> None:
-        """Closes the agent."""
+        """Closes the connection to the ssh-agent."""
         if self._agent is not None:
             self._agent.close()
             self._agent = None
 
     async def _agent_pairs(self, identities: list[Identity]) -> list[SSHKeyPair]:
-        """Returns the agent's keys, those matching the configured key files first, since a server gives up after
-        a few.
+        """Returns the agent's keys. Keys that match the configured key files come first, since servers allow only a few
+        attempts.
         """
         if not self._target.agent:
             return []
@@ -86,7 +86,7 @@ class KeyOffers:
                 self._agent = await asyncssh.connect_agent(self._target.agent)
                 agent_keys = list(await self._agent.get_keys())
         except (OSError, ValueError, TimeoutError, asyncssh.Error):
-            self._record.withheld.append(f"The agent at {self._target.agent} does not answer.")
+            self._record.withheld.append(f"The agent at {self._target.agent} does not respond.")
             return []
         configured = [identity.public.public_data for identity in identities if identity.public]
         if self._target.keys_only:
@@ -106,11 +106,13 @@ class KeyOffers:
                         pairs.append(self._record_on_sign(certified, "certificate"))
             pairs.append(self._record_on_sign(pair, "certificate" if pair.has_cert else "agent key"))
         if pairs:
-            self._record.tried.append(f"{len(agent_keys)} {'key' if len(agent_keys) == 1 else 'keys'} of the agent")
+            self._record.tried.append(f"{len(agent_keys)} {'key' if len(agent_keys) == 1 else 'keys'} from the agent")
         return pairs
 
     def _record_on_sign(self, pair: SSHKeyPair, label: str) -> SSHKeyPair:
-        """Makes the pair record ``label`` when it signs, which means that the server accepted the key."""
+        """Wraps the key pair so that ``label`` is recorded on signing, which happens only if the server accepted the
+        key.
+        """
         sign = pair.sign_async  # type: ignore[attr-defined]
 
         async def sign_and_record(data: bytes) -> bytes:

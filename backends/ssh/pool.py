@@ -1,4 +1,4 @@
-"""The session's SSH connections: one per login, opened on demand, shared, kept open, and reconnected after a loss."""
+"""Pool of SSH connections, one per target: opened on demand, shared, kept open, and reconnected after a loss."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ BACKOFF = (0.2, 1.0, 2.0)
 
 
 class SshLink:
-    """Shared connection to one target, from ``SshPool.lease``. All methods must be called from one event loop."""
+    """Shared SSH connection to one target, obtained from ``SshPool.lease``. Use it from only one event loop."""
 
     def __init__(self, target: SshTarget, pool: SshPool) -> None:
         self.target = target
@@ -68,10 +68,9 @@ class SshLink:
         """Returns the connection, opening it if necessary.
 
         Concurrent callers share the attempt, which waits as long as the user takes to answer prompts. With
-        ``ask_host_key``, the user is prompted about an unknown host key.
-
-        Raises ``Unreachable`` or ``TimedOut``. ``AuthRefused`` and ``HostKeyRefused`` are raised again, without
-        contacting the server, until ``SshPool.allow``.
+        ``ask_host_key``, the user is prompted about an unknown host key. Raises ``Unreachable`` or ``TimedOut``.
+        ``AuthRefused`` and ``HostKeyRefused`` are cached and re-raised without contacting the server until
+        ``SshPool.allow`` is called.
         """
         while True:
             if self._closed:
@@ -100,13 +99,13 @@ class SshLink:
             await self._confirm_host_key(refusal.error)
 
     def allow_retry(self) -> None:
-        """Permits new attempts at the user's request."""
+        """Allows new connection attempts after a refusal. Called when the user retries."""
         self._wake.set()
         if self.report.phase is LinkPhase.REFUSED:
             self._update_report(phase=LinkPhase.IDLE, problem=None)
 
     def wake(self) -> None:
-        """Retries a lost connection now, since the machine seems to be back."""
+        """Retries a lost connection immediately. Called when the machine appears to be reachable again."""
         self._wake.set()
 
     @property
@@ -122,12 +121,12 @@ class SshLink:
             return
         sock = connection.get_extra_info("socket")
         if sock is not None and dial.seconds_since_received(sock) > dial.DEAD_LINK_TIMEOUT:
-            self.abort_reason = TimeoutError("silent")
+            self.abort_reason = TimeoutError("timed out")
             self._on_lost(login, self.abort_reason)
             connection.abort()
 
     def on_change(self, listener: Callable[[], None]) -> Callable[[], None]:
-        """Calls ``listener`` after each change of ``report``; returns a function that unsubscribes it."""
+        """Calls ``listener`` when the connection's state (``report``) changes; returns a function to unsubscribe."""
         self._listeners.append(listener)
         return lambda: self._listeners.remove(listener) if listener in self._listeners else None
 
@@ -148,14 +147,15 @@ class SshLink:
         await self._release_tunnel()
         self._update_report(phase=LinkPhase.IDLE)
 
-    # -- inside -----------------------------------------------------------------------------------------
+    # -- internals --------------------------------------------------------------------------------------
 
     async def _open(self, quick: bool = False) -> SSHClientConnection:
         await library.load()
         async with contextlib.AsyncExitStack() as stack:
             tunnel = None
             if self.target.jump:
-                # Before the gate: attempts waiting for a jump host must not block it from connecting.
+                # Connect to the jump host before acquiring the semaphore, or the attempts that wait for it could block
+                # it.
                 hop = await stack.enter_async_context(self._pool.lease(hop_target(self.target)))
                 try:
                     tunnel = await hop.connect()
@@ -231,7 +231,7 @@ class SshLink:
         self._update_report(phase=phase, problem=error, steps=steps)
 
     async def _confirm_host_key(self, unknown: BackendError) -> None:
-        """Prompts whether to trust the target's own unknown key; re-raises the error if declined."""
+        """Asks the user whether to trust the target's unknown host key. Re-raises ``unknown`` if the user declines."""
         assert isinstance(unknown, HostKeyUnknown)
         self._update_report(phase=LinkPhase.ASKING, problem=unknown)
         try:
@@ -247,7 +247,7 @@ class SshLink:
         self._pool.refusals.drop(self.target)
 
     def _on_lost(self, login: Login, error: Exception | None) -> None:
-        """Called by asyncssh at the end of a connection; ignores those that were never established."""
+        """Called by asyncssh when a connection ends. Ignores connections that were never established."""
         if login is not self._login or self._connection is None:
             return
         self._connection = self._login = None
@@ -255,10 +255,10 @@ class SshLink:
             return
         self._update_report(phase=LinkPhase.LOST, problem=problems.lost(self.target, error))
         if self._reconnect_task is None or self._reconnect_task.done():
-            self._reconnect_task = asyncio.create_task(self._reconnect(), name=f"ssh {self.target} again")
+            self._reconnect_task = asyncio.create_task(self._reconnect(), name=f"ssh {self.target} reconnect")
 
     async def _reconnect(self) -> None:
-        """Reconnects until the connection is up, refused, or no longer needed."""
+        """Retries until the connection is established, refused, or no longer needed."""
         tries = 0
         await self._release_tunnel()
         while self.holders and self._connection is None and not self._closed and not self._is_refused():
@@ -280,7 +280,7 @@ class SshLink:
         return self._pool.refusals.get(self.target) is not None
 
     async def _release_tunnel(self) -> None:
-        """Releases the jump host of a closed connection, or ends its proxy command."""
+        """Cleans up after a closed connection: releases its jump host, or terminates its ``ProxyCommand``."""
         proxy, self._proxy = self._proxy, None
         if proxy is not None:
             await proxy.finish()
@@ -326,16 +326,16 @@ class SshPool:
 
     @property
     def reports(self) -> tuple[LinkReport, ...]:
-        """State of each connection, hops included."""
+        """State of each connection, including connections to jump hosts."""
         return tuple(link.report for link in self._links.values())
 
     def on_change(self, listener: Callable[[], None]) -> None:
-        """Calls ``listener`` after each change of ``reports``."""
+        """Calls ``listener`` whenever the state of a connection in the pool (``reports``) changes."""
         self._listeners.append(listener)
 
     @contextlib.asynccontextmanager
     async def lease(self, target: SshTarget) -> AsyncIterator[SshLink]:
-        """Provides a target's link without opening it. The link is closed when the last lease ends."""
+        """Yields the shared SSH connection for a target, without opening it. It is closed when its last lease ends."""
         link = self._links.get(target)
         if link is None:
             link = self._links[target] = SshLink(target, self)
@@ -351,9 +351,9 @@ class SshPool:
                 self._notify()
 
     def allow(self, target: SshTarget | None = None) -> None:
-        """Permits new attempts at the user's request, for one target and its jump hosts or for all.
+        """Allows new connection attempts to ``target`` and its jump hosts, or to all targets if it is ``None``.
 
-        Declined prompts may be shown again.
+        Called when the user retries. Declined prompts may be shown again.
         """
         self.answers.allow()
         self.refusals.allow(target)
@@ -362,12 +362,12 @@ class SshPool:
                 link.allow_retry()
 
     def wake(self) -> None:
-        """Retries lost connections now, since the network seems to be back. Refused ones are not retried."""
+        """Retries lost connections immediately, except refused ones. Called when the network recovers."""
         for link in tuple(self._links.values()):
             link.wake()
 
     def schedule_check(self) -> None:
-        """Starts the timer that checks all open connections."""
+        """Schedules the periodic check for dead SSH connections."""
         if self._check_timer is None and dial.has_user_timeout():
             self._check_timer = asyncio.get_running_loop().call_later(_CHECK_INTERVAL, self._check_links)
 

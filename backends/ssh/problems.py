@@ -18,13 +18,13 @@ _TOO_MANY = "too many authentication failures"
 
 
 def describe_address(target: SshTarget) -> str:
-    """Describes a target's address: ``10.20.1.25 port 22``, and its hops."""
+    """Formats a target's address and jump hosts for display, e.g. ``10.20.1.25 port 22``."""
     via = f" through {target.via}" if target.via else ""
     return f"{target.host} port {target.port}{via}"
 
 
 def no_algorithm(host: str, option: str, configured: Sequence[str]) -> Unreachable:
-    """Returns the error for an algorithm list in the SSH config that leaves nothing to offer."""
+    """Returns the error for an algorithm list in the SSH config that contains no supported algorithm."""
     listed = ",".join(configured) or "the list is empty"
     certificates = any("-cert-" in name for name in configured)
     return Unreachable(
@@ -37,10 +37,10 @@ def no_algorithm(host: str, option: str, configured: Sequence[str]) -> Unreachab
 def explain(
     target: SshTarget, error: BaseException, login: Login | None, limit: float, proxy_stderr: str = ""
 ) -> BackendError:
-    """Translates the error that ended a connection attempt.
+    """Translates the exception from a failed SSH connection attempt into a ``BackendError`` with a message and hint.
 
     ``login`` is ``None`` if no TCP connection was established, ``limit`` is the timeout in seconds, and
-    ``proxy_stderr`` is the last line of a proxy command.
+    ``proxy_stderr`` is the last line that the ``ProxyCommand`` wrote to stderr.
     """
     import asyncssh
 
@@ -54,7 +54,7 @@ def explain(
     if isinstance(error, asyncssh.HostKeyNotVerifiable):
         return HostKeyRefused(
             f"The host certificate of {target.key_name} cannot be trusted: {_reason(original, target)}.",
-            hint="See @cert-authority in known_hosts, and whether the certificate names this host and is in date.",
+            hint="Check @cert-authority in known_hosts, and that the certificate names this host and has not expired.",
             original=original,
         )
     if isinstance(error, TimeoutError) and not isinstance(error, asyncssh.Error):
@@ -62,12 +62,12 @@ def explain(
     if isinstance(error, socket.gaierror):
         return Unreachable(
             f"The name {target.host} cannot be resolved.",
-            hint="Give the node's address in its mapping, or a HostName in ~/.ssh/config.",
+            hint="Set the node's address in its SSH settings, or a HostName in ~/.ssh/config.",
             original=original,
         )
     if isinstance(error, asyncssh.KeyExchangeFailed):
         return Unreachable(
-            f"{where} and this program have no algorithm in common: {original}.",
+            f"{where} and dnet-tui have no algorithm in common: {original}.",
             hint="An old server may need Ciphers, MACs, KexAlgorithms or HostKeyAlgorithms in ~/.ssh/config.",
             original=original,
         )
@@ -76,7 +76,7 @@ def explain(
     if isinstance(error, ConnectionRefusedError):
         return Unreachable(
             f"{where} refuses connections.",
-            hint="Is sshd running there, and on this port? A port can be set in the mapping.",
+            hint="Is sshd running there, and on this port? A port can be set in the SSH settings.",
             original=original,
         )
     if isinstance(error, (asyncssh.ConnectionLost, ConnectionError)):
@@ -85,26 +85,26 @@ def explain(
         if error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH):
             return Unreachable(
                 f"There is no route to {where}.",
-                hint="Is the machine up, and the network on the way?",
+                hint="Are the machine and the network path to it up?",
                 original=original,
             )
         return Unreachable(f"{where} cannot be reached: {error.strerror or original}.", original=original)
     if isinstance(error, asyncssh.Error):
         return Unreachable(
             f"No SSH connection to {where}: {error.reason or original}.",
-            hint="Is it sshd that listens on that port? Its log may say more.",
+            hint="Is sshd listening on that port? Check its log.",
             original=original,
         )
     return Unreachable(f"The connection to {where} failed: {original}.", original=original)
 
 
 def lost(target: SshTarget, error: BaseException | None) -> Disconnected:
-    """Translates the error that ended an established connection."""
+    """Returns a ``Disconnected`` error that explains why an established SSH connection ended."""
     text = str(error or "")
     if error is None:
         return Disconnected(f"The SSH connection to {target.host} was closed.")
     timed_out = isinstance(error, TimeoutError) or "keepalive" in text or getattr(error, "errno", 0) == errno.ETIMEDOUT
-    why = "it does not answer any more" if timed_out else "the other side ended it"
+    why = "it stopped responding" if timed_out else "the server closed it"
     return Disconnected(
         f"The SSH connection to {target.host} was lost: {why}.",
         hint="It reconnects automatically.",
@@ -115,39 +115,40 @@ def lost(target: SshTarget, error: BaseException | None) -> Disconnected:
 def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRefused:
     tried = ", ".join(dict.fromkeys(login.record.tried)) if login else ""
     offered = ", ".join(login.offered) if login else ""
-    message = f"{target.host} refuses the login of {target.user}"
-    if container_hint := own_container.hint(own_container.Part.SSH):
-        return AuthRefused(f"{message}.", hint=container_hint, original=original)
+    message = f"SSH login as {target.user} on {target.host} failed"
     hints = list(login.record.withheld) if login else []
+    if container_hint := own_container.hint(own_container.HostResource.SSH):
+        hints.insert(0, container_hint)
     locked = list(dict.fromkeys(login.record.locked)) if login else []
     for key in locked:
         hints.append(
-            f"The passphrase of {key} was not given; ssh-add {quoting.quote_path(key)} unlocks it where an agent runs."
+            f"No passphrase was entered for {key}; if an agent is running, "
+            f"ssh-add {quoting.quote_path(key)} unlocks it."
         )
     if _TOO_MANY in original.lower():
         # The server disconnected before all keys were tried; which key it saw last is unknown.
         hints.append(
-            "Servers end a login after a few tries (MaxAuthTries): a key in the mapping, or IdentityFile with"
-            " IdentitiesOnly in ~/.ssh/config, has only the right one offered."
-            " It is not retried automatically: servers ban for that."
+            "Servers end a login after a few tries (MaxAuthTries). To offer only the right key, set it in the "
+            "SSH settings, or use IdentityFile with IdentitiesOnly in ~/.ssh/config. Not retried automatically, "
+            "to avoid a ban."
         )
-        reason = f": it takes no more tries, and what is offered is {tried}." if tried else " after too many tries."
+        reason = f": too many tries (offered: {tried})." if tried else " after too many tries."
         return AuthRefused(message + reason, hint=" ".join(dict.fromkeys(hints)), original=original)
     if tried:
-        message += f", after {tried}."
+        message += f" (tried {tried})."
     elif locked:
         keys = "the key" if len(locked) == 1 else "all keys"
         message += f": {keys} for it, {', '.join(locked)}, {'is' if len(locked) == 1 else 'are'} locked."
     else:
-        message += ": there was nothing to offer."
+        message += ": no key available."
     if offered and not tried and not locked:
-        hints.append(f"It takes {offered}.")
+        hints.append(f"The server accepts {offered}.")
     if "publickey" in (login.offered if login else ()) and not any(
         "passphrase" in hint or "chmod" in hint for hint in hints
     ):
         hints.append(f"{command_line('ssh-copy-id', *_ssh_args(target))} would install a key there.")
     if tried or not locked:
-        hints.append("It is not retried automatically: servers ban for that.")
+        hints.append("Not retried automatically, to avoid a ban.")
     return AuthRefused(message, hint=" ".join(dict.fromkeys(hints)), original=original)
 
 
@@ -159,22 +160,24 @@ def _ssh_args(target: SshTarget) -> list[str]:
 def _timed_out(target: SshTarget, original: str, login: Login | None, limit: float) -> TimedOut:
     where, seconds = describe_address(target), f"{limit:g} s"
     if original == "name":
-        return TimedOut(f"The name {target.host} was not resolved within {seconds}.", hint="Does the resolver answer?")
+        return TimedOut(
+            f"The name {target.host} was not resolved within {seconds}.", hint="Is the DNS resolver responding?"
+        )
     if login is None:
         return TimedOut(
-            f"No answer from {where} within {seconds}.",
-            hint="The machine is down or away, or a firewall drops what is sent to it.",
+            f"No response from {where} within {seconds}.",
+            hint="The machine is down or unreachable, or a firewall drops the packets.",
             original=original,
         )
     if login.phase == "greeting":
         return TimedOut(
-            f"{where} accepts connections but never answers.",
-            hint="Its sshd hangs or is overloaded, or something else listens on that port.",
+            f"{where} accepts connections but never responds.",
+            hint="Its sshd is hung or is overloaded, or something else listens on that port.",
             original=original,
         )
     return TimedOut(
         f"The login at {where} did not finish within {seconds}.",
-        hint="Is its sshd waiting for something?",
+        hint="Check its sshd log for the delay.",
         original=original,
     )
 
@@ -182,7 +185,7 @@ def _timed_out(target: SshTarget, original: str, login: Login | None, limit: flo
 def _jump_refused(target: SshTarget, error: object, original: str) -> Unreachable:
     reason = str(getattr(error, "reason", "") or original)
     return Unreachable(
-        f"{target.via} does not connect through to {target.host} port {target.port}: {reason}.",
+        f"{target.via} cannot forward to {target.host} port {target.port}: {reason}.",
         hint="Its sshd may not allow forwarding (AllowTcpForwarding), or it cannot reach that machine.",
         original=original,
     )
@@ -192,17 +195,20 @@ def _closed_by_peer(target: SshTarget, original: str, login: Login | None, proxy
     where = describe_address(target)
     if target.proxy_command:
         return Unreachable(
-            f"The proxy command for {target.host} ended{f': {proxy_stderr}' if proxy_stderr else ''}.",
+            f"The proxy command for {target.host} exited{f': {proxy_stderr}' if proxy_stderr else ''}.",
             hint="See ProxyCommand in ~/.ssh/config, and run it by hand.",
             original=proxy_stderr or original,
         )
     if login is not None and login.phase == "login":
         return Unreachable(
-            f"{where} ended the connection during the login.", hint="See the log of its sshd.", original=original
+            f"{where} closed the connection during login.", hint="Check its sshd log.", original=original
         )
     return Unreachable(
-        f"{where} accepts connections and closes them at once.",
-        hint="Its sshd may be full (MaxStartups), or has banned this address for failed logins: wait, and see its log.",
+        f"{where} accepts connections and closes them immediately.",
+        hint=(
+            "Its sshd may be at its limit (MaxStartups), or may have banned this address for failed logins: wait, "
+            "and check its log."
+        ),
         original=original,
     )
 

@@ -17,51 +17,49 @@ YES = "yes"
 
 
 class QuestionKind(enum.StrEnum):
-    """Kind of answer that is needed."""
+    """Kind of input that an SSH login needs from the user."""
 
     PASSPHRASE = "passphrase"
-    """Passphrase of a private key."""
     PASSWORD = "password"
-    """Password of a login."""
     PROMPT = "prompt"
     """Anything the server asks for (keyboard-interactive): a code, a PIN."""
     HOST_KEY = "host key"
-    """Trust in an unknown key; the answer is ``YES`` or ``None``."""
+    """Whether to trust an unknown host key; the answer is ``YES`` or ``None``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Question:
-    """A prompt for the user, identified by ``kind`` and ``what``."""
+    """A prompt shown during an SSH login, such as for a password or to trust a host key."""
 
     kind: QuestionKind
     what: str
-    """Path of the key, or ``user@host:port``; the answer is cached under it."""
+    """Key path or ``user@host:port`` that the prompt is about; part of the answer's cache key."""
     wanted_by: str = ""
-    """Login that first needed it: ``deploy@10.20.1.21``."""
+    """The login that first triggered the prompt, e.g. ``deploy@10.20.1.21``."""
     via: str = ""
-    """Jump hosts."""
+    """Jump hosts through which the login passes, for display."""
     prompt: str = ""
     """The server's prompt text, which is untrusted; empty if there is none."""
     instruction: str = ""
-    """Server's text above its prompts."""
+    """Instruction text that the server displays above its prompts."""
     echo: bool = False
-    """True if the typed text may be shown."""
+    """True if the user's input may be displayed as it is typed, rather than masked."""
     problem: str = ""
     """Why the user is being prompted, or prompted again, e.g. ``Wrong passphrase for this key.``"""
     fingerprint: str = ""
     """``SHA256:…`` of the host key."""
     algorithm: str = ""
-    """``ssh-ed25519`` and so on."""
+    """Host key algorithm, e.g. ``ssh-ed25519``."""
     server: str = ""
     """Server's software version: ``SSH-2.0-OpenSSH_9.2p1``."""
     files: tuple[str, ...] = ()
-    """For ``HOST_KEY``: known_hosts files that were searched; the first gets the key."""
+    """For ``HOST_KEY``: the known_hosts files that were searched. An accepted key is saved to the first."""
     known_as: tuple[str, ...] = ()
     """For ``HOST_KEY``: other hosts that have the same key."""
 
     @property
     def key(self) -> tuple[QuestionKind, str]:
-        """Identity of the question."""
+        """Cache key of the prompt's answer."""
         return self.kind, self.what
 
 
@@ -69,14 +67,14 @@ class Questions(Protocol):
     """User interface that can prompt the user."""
 
     async def ask(self, question: Question) -> str | None:
-        """Returns the answer, or ``None`` if the user declines.
+        """Shows the prompt and returns the user's answer, or ``None`` if the user declines.
 
         May take hours, and is cancelled when the answer is no longer needed. Must not log the answer.
         """
 
 
 class Answers:
-    """All answers of a session, and its open questions."""
+    """Caches the user's answers to SSH prompts in memory, and tracks the prompts that are still open."""
 
     def __init__(self, questions: Questions | None = None) -> None:
         """Without ``questions``, every prompt is declined: logins must be non-interactive."""
@@ -88,40 +86,41 @@ class Answers:
 
     @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
-        """Open questions in their order, each with the number of logins that wait for it."""
+        """Open prompts in order, each with the number of logins waiting for it."""
         return tuple((entry.question, entry.waiters) for entry in self._open.values())
 
     def on_change(self, listener: Callable[[], None]) -> None:
-        """Calls ``listener`` after each change of ``waiting``."""
+        """Calls ``listener`` whenever the list of open prompts (``waiting``) changes."""
         self._listeners.append(listener)
 
     def cached(self, key: tuple[QuestionKind, str]) -> str | None:
         return self._cache.get(key)
 
     def store(self, key: tuple[QuestionKind, str], answer: str) -> None:
-        """Caches an answer until quit or ``drop``."""
+        """Caches an answer until the program exits or ``drop`` is called."""
         self._cache[key] = answer
 
     def drop(self, key: tuple[QuestionKind, str]) -> None:
-        """Forgets an answer that proved wrong, or worked only once."""
+        """Removes a cached answer that was wrong or valid only once."""
         self._cache.pop(key, None)
 
     def declined(self, key: tuple[QuestionKind, str]) -> bool:
-        """Returns whether the user declined this prompt; it is not shown again until ``allow``."""
+        """Returns whether the user declined this prompt. A declined prompt is not shown again until ``allow`` is
+        called.
+        """
         return key in self._declined
 
     def decline(self, key: tuple[QuestionKind, str]) -> None:
-        """Treats the question as declined."""
         self._declined.add(key)
 
     def allow(self) -> None:
-        """Permits asking declined questions again, at the user's request."""
+        """Allows declined prompts to be shown again. Called when the user retries."""
         self._declined.clear()
 
     async def get(self, question: Question) -> str | None:
         """Returns the cached answer or prompts for one; ``None`` if the user declined.
 
-        Concurrent callers share one prompt, which is withdrawn when the last of them leaves.
+        Concurrent callers share one prompt, which is cancelled when no caller is waiting for it any more.
         """
         cached = self._cache.get(question.key)
         if cached is not None:

@@ -1,4 +1,4 @@
-"""Refused logins and host keys, and unknown host keys that the user may trust."""
+"""Remembers rejected SSH logins and host keys so that they are not retried, and prompts about unknown host keys."""
 
 from __future__ import annotations
 
@@ -13,46 +13,55 @@ from backends.ssh.target import SshTarget, hop_target
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """A rejected login or host key of one target; ``of_hop`` if it happened at a jump host."""
+    """A rejected login or host key of one target. ``of_hop`` is true if a jump host caused the refusal."""
 
     error: AuthRefused | HostKeyRefused
     of_hop: bool = False
 
     @property
     def can_prompt(self) -> bool:
-        """True if the target's own key is unknown. A jump host's link prompts for its own key."""
+        """True if the user can be asked to trust the target's unknown host key.
+
+        False for a jump host's key, which is prompted for when connecting to that jump host.
+        """
         return isinstance(self.error, HostKeyUnknown) and not self.of_hop
 
 
 class Refusals:
-    """Refusals by target."""
+    """Remembers which SSH targets had a login or host key rejected, so that they are not retried automatically."""
 
     def __init__(self) -> None:
         self._by_target: dict[SshTarget, Refusal] = {}
 
     def get(self, target: SshTarget) -> Refusal | None:
-        """Returns the refusal that forbids new attempts; ``None`` if there is none."""
+        """Returns the rejected login or host key that blocks new attempts to ``target``; ``None`` if there is none."""
         return self._by_target.get(target)
 
     def record(self, target: SshTarget, error: BackendError, *, of_hop: bool) -> bool:
-        """Records an error if it is a refusal; returns whether it is one."""
+        """Remembers ``error`` if it is a rejected login or host key; returns whether it was."""
         if not isinstance(error, (AuthRefused, HostKeyRefused)):
             return False
         self._by_target[target] = Refusal(error, of_hop)
         return True
 
     def drop(self, target: SshTarget) -> None:
-        """Permits new attempts."""
+        """Clears the target's refusal, which permits new attempts."""
         self._by_target.pop(target, None)
 
     def allow_through(self, hop: SshTarget) -> None:
-        """Permits new attempts through a hop, since its login works now."""
+        """Permits new connections to the targets that were blocked because their jump host ``hop`` rejected a login.
+
+        Called after a login to ``hop`` has succeeded.
+        """
         for target, refusal in tuple(self._by_target.items()):
             if refusal.of_hop and target.jump and hop_target(target) == hop:
                 del self._by_target[target]
 
     def allow(self, target: SshTarget | None) -> None:
-        """Permits new attempts at the user's request: for one target and the hops before it, or for all."""
+        """Forgets failed logins and rejected host keys, so that connecting is tried again.
+
+        Applies to ``target`` and its jump hosts, or to all hosts if ``target`` is ``None``.
+        """
         if target is None:
             self._by_target.clear()
             return
@@ -70,7 +79,7 @@ class HostKeyPrompter:
         self._write_lock = asyncio.Lock()
 
     async def ask(self, target: SshTarget, unknown: HostKeyUnknown, server: str) -> bool:
-        """Prompts the user; returns whether the key is now in known_hosts.
+        """Asks the user whether to trust an unknown host key; returns whether the key is now in known_hosts.
 
         The caller then reconnects, with the usual strict check. ``server`` is the server's software version. Raises
         ``Unreachable`` if the key cannot be saved.

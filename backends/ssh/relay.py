@@ -15,8 +15,8 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
 from backends.ssh.channels import ChannelSession
-from backends.ssh.exchange import Exchange, classify_request
-from backends.ssh.sessions import SessionSlot, Use
+from backends.ssh.exchange import IdleTracker, classify_request
+from backends.ssh.sessions import SessionSlot, SessionUse
 
 if TYPE_CHECKING:
     from asyncssh.channel import SSHChannel
@@ -28,11 +28,11 @@ _SOCKET_BUFFER = 512 * 1024
 _MAX_STDERR_BYTES = 4096
 
 Opener = Callable[["Client"], Awaitable["SSHChannel[bytes]"]]
-"""Opens a channel with the client's ``remote`` as its session; raises where that fails."""
+"""Callback that opens the SSH channel for a ``Client``, with ``Client.remote`` as its session. Raises on failure."""
 
 
 class Client(asyncio.Protocol):
-    """A local connection and its channel.
+    """One connection to the local relay socket, paired with the SSH channel that carries it to the engine.
 
     This is the asyncio protocol of the local end. The asyncssh session of the channel is a separate object, ``remote``,
     because the two interfaces share most method names.
@@ -46,11 +46,13 @@ class Client(asyncio.Protocol):
         self.stderr = b""
         """Stderr of the remote command."""
         self.status: int | None = None
-        """Exit code of the command, if it has ended by itself."""
-        self.exchange: Exchange | None = None
-        """Set while the connection holds an SSH session, which it may have to release when idle."""
-        self.use = Use.SHORT
-        """Purpose of that session, determined from the first request; no session is opened before it."""
+        """Exit code of the remote command, if it exited on its own."""
+        self.exchange: IdleTracker | None = None
+        """Tracks whether the HTTP connection is idle, so that its SSH session can be freed; ``None`` if it needs no
+        session.
+        """
+        self.use = SessionUse.SHORT
+        """Purpose of the SSH session, determined from the first request. No session is opened before that request."""
         self.slot: SessionSlot | None = None
         self._buffered = b""
         self._ended = False
@@ -58,8 +60,8 @@ class Client(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Accepts a client.
 
-        Its first bytes are buffered until there is a channel: up to 3.11.2, Python reads them even if reading is paused
-        here.
+        Its first bytes are buffered until the channel is open, because Python 3.11.2 and earlier read them even if
+        reading is paused here.
         """
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
@@ -69,18 +71,18 @@ class Client(asyncio.Protocol):
             with contextlib.suppress(OSError):
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SOCKET_BUFFER)
         if self._relay.uses_sessions:
-            self.exchange = Exchange()
+            self.exchange = IdleTracker()
             self._relay.register(self)
         else:
             self._relay.open_channel(self)
 
     @property
     def needs_slot(self) -> bool:
-        """True until it has a slot for its session."""
+        """True if this connection needs an SSH session and is still waiting for one (see ``MaxSessions``)."""
         return self.exchange is not None and (self.slot is None or not self.slot.held)
 
     def attach(self, channel: SSHChannel[bytes]) -> None:
-        """Connects the channel."""
+        """Attaches the opened SSH channel to this connection."""
         self.channel = channel
         if self.transport is None or self.transport.is_closing():
             channel.close()
@@ -93,7 +95,7 @@ class Client(asyncio.Protocol):
             self.eof_received()
 
     def data_received(self, data: bytes) -> None:
-        """Receives bytes from the local end."""
+        """Forwards bytes from the local client to the SSH channel, buffering them until the channel is open."""
         if self.exchange is not None and not self._track_request(data):
             return
         if self.channel is not None:
@@ -104,18 +106,19 @@ class Client(asyncio.Protocol):
             self.transport.pause_reading()
 
     def _mark_short(self) -> None:
-        """Counts the session as short from now on.
+        """Reclassifies an idle or closing SSH session as ``SessionUse.SHORT``.
 
-        It is idle or about to end, so it should not block new streams, although the server frees it only after a delay.
+        The server takes a moment to free a session. If it still counted as long-lived, it would block new streams until
+        then.
         """
         if self.slot is not None:
-            self.use = Use.SHORT
+            self.use = SessionUse.SHORT
             self.slot.set_use(self.use)
 
     def _track_request(self, data: bytes) -> bool:
-        """Classifies each request on an SSH session by its first line.
+        """Classifies a new HTTP request as short or long-lived, and opens the SSH channel on the first request.
 
-        Returns whether the bytes may be forwarded now.
+        Returns whether ``data`` may be forwarded now.
         """
         assert self.exchange is not None
         if self.channel is not None:
@@ -136,28 +139,28 @@ class Client(asyncio.Protocol):
         return False
 
     def eof_received(self) -> bool:
-        """Handles EOF from the local end, which may still read."""
+        """Forwards the local client's EOF to the SSH channel. The client may still read the response."""
         if self.channel is not None:
             with contextlib.suppress(OSError):
                 self.channel.write_eof()
-            if self.use is Use.SPARE:
+            if self.use is SessionUse.SPARE:
                 self._mark_short()  # a client that closes its request side no longer reads the stream
         elif (
             self.exchange is not None and self._buffered and self.transport is not None and self.transport.is_reading()
         ):
-            self.use = Use.LONG  # no request at all
+            self.use = SessionUse.LONG  # no request at all
             self.transport.pause_reading()
             self._relay.open_channel(self)
         self._ended = True
         return self.exchange is None or self.channel is not None or bool(self._buffered)
 
     def pause_writing(self) -> None:
-        """Pauses the channel while the local write buffer is full."""
+        """Stops reading from the SSH channel while the local write buffer is full."""
         if self.channel is not None:
             self.channel.pause_reading()
 
     def resume_writing(self) -> None:
-        """Resumes the channel."""
+        """Resumes reading from the SSH channel."""
         if self.channel is not None:
             self.channel.resume_reading()
 
@@ -169,7 +172,7 @@ class Client(asyncio.Protocol):
         self._relay.unregister(self)
 
     def on_response_complete(self) -> None:
-        """Called after a complete response: the connection is idle."""
+        """Closes the now idle connection if another request is waiting for its SSH session."""
         self._mark_short()
         if self._relay.has_waiters():
             self.close_if_idle()
@@ -191,14 +194,14 @@ class Client(asyncio.Protocol):
         return True
 
     def drop_if_optional(self) -> bool:
-        """Ends an optional stream; returns whether this was one."""
-        if self.use is not Use.SPARE or self.channel is None or self.transport is None:
+        """Closes the connection if it carries a dispensable stream (events or stats); returns whether it did."""
+        if self.use is not SessionUse.SPARE or self.channel is None or self.transport is None:
             return False
         self.drop()
         return True
 
     def drop(self) -> None:
-        """Ends both sides."""
+        """Closes the local connection and the channel."""
         if self.channel is not None:
             self.channel.close()
         if self.transport is not None:
@@ -206,13 +209,13 @@ class Client(asyncio.Protocol):
 
 
 class _RemoteEnd(ChannelSession):
-    """Session of a client's channel."""
+    """The asyncssh session for a ``Client``'s channel."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
 
     def data_received(self, data: bytes, datatype: int | None) -> None:
-        """Receives bytes from the other side; ``datatype`` is set for stderr."""
+        """Forwards the engine's output to the local client, or saves it if ``datatype`` marks it as stderr."""
         client = self._client
         if datatype is not None:
             client.stderr = (client.stderr + data)[:_MAX_STDERR_BYTES]
@@ -222,7 +225,7 @@ class _RemoteEnd(ChannelSession):
                 client.on_response_complete()
 
     def eof_received(self) -> bool:
-        """Handles EOF from the remote end, which may still read."""
+        """Forwards the remote EOF to the local client, and keeps the channel open for sending."""
         transport = self._client.transport
         if transport is not None and not transport.is_closing():
             with contextlib.suppress(OSError):
@@ -230,12 +233,12 @@ class _RemoteEnd(ChannelSession):
         return True
 
     def pause_writing(self) -> None:
-        """Pauses the local end while the channel's write buffer is full."""
+        """Stops reading from the local client while the SSH channel's write buffer is full."""
         if self._client.transport is not None:
             self._client.transport.pause_reading()
 
     def resume_writing(self) -> None:
-        """Resumes the local end."""
+        """Resumes reading from the local client. Called by asyncssh when the SSH channel can accept data again."""
         if self._client.transport is not None:
             self._client.transport.resume_reading()
 
@@ -254,7 +257,7 @@ class _RemoteEnd(ChannelSession):
 
 
 class Relay:
-    """Listening socket; ``opener`` opens the channel of each connection."""
+    """Local unix socket server that forwards each connection over an SSH channel, opened by ``opener``."""
 
     def __init__(
         self,
@@ -262,8 +265,9 @@ class Relay:
         has_waiters: Callable[[], bool] = lambda: False,
         needs_session: Callable[[], bool] = lambda: False,
     ) -> None:
-        """``has_waiters`` returns whether a request is waiting for an SSH session, and ``needs_session`` whether each
-        connection uses one.
+        """``has_waiters`` returns whether a request is waiting for a free SSH session.
+
+        ``needs_session`` returns whether each relayed connection occupies an SSH session.
         """
         self._opener, self.has_waiters, self._needs_session = opener, has_waiters, needs_session
         self._server: asyncio.AbstractServer | None = None
@@ -279,11 +283,11 @@ class Relay:
 
     @property
     def uses_sessions(self) -> bool:
-        """True if each connection uses an SSH session."""
+        """True if each relayed connection occupies an SSH session, which counts towards ``MaxSessions``."""
         return self._needs_session()
 
     def register(self, client: Client) -> None:
-        """Registers a client that has sent nothing yet."""
+        """Adds a newly accepted connection to the relay's set of open clients."""
         self._clients.add(client)
 
     def open_channel(self, client: Client) -> None:
@@ -293,20 +297,20 @@ class Relay:
         task.add_done_callback(lambda _: self._tasks.pop(client, None))
 
     def unregister(self, client: Client) -> None:
-        """Removes a client and cancels its wait for a slot.
+        """Removes a client and cancels its wait for a session slot.
 
-        A channel that is already being opened is completed and then closed, since an abandoned one would stay open.
+        A channel that is still opening is allowed to open and is then closed, since cancelling would leak it.
         """
         self._clients.discard(client)
         if client in self._tasks and client.needs_slot:
             self._tasks[client].cancel()
 
     def make_room(self) -> bool:
-        """Releases the session of an idle connection; returns whether there was one."""
+        """Closes one idle connection to free its SSH session; returns whether there was one."""
         return any(client.close_if_idle() for client in tuple(self._clients))
 
     def drop_optional(self) -> bool:
-        """Ends an optional stream; returns whether there was one."""
+        """Closes one events or stats stream to free its SSH session; returns whether there was one."""
         return any(client.drop_if_optional() for client in tuple(self._clients))
 
     def drop_all(self) -> None:

@@ -1,4 +1,4 @@
-"""Connection state as immutable values for the UI."""
+"""Immutable reports of SSH connection state, for the UI."""
 
 from __future__ import annotations
 
@@ -14,21 +14,24 @@ class LinkPhase(enum.StrEnum):
     """State of an SSH connection."""
 
     IDLE = "idle"
-    """Not needed yet."""
+    """Not connected, because the connection has not been needed yet."""
     OPENING = "opening"
     ASKING = "asking"
     """Waiting for user input; see ``Answers.waiting``."""
     UP = "up"
     LOST = "lost"
-    """Was up, and reconnects by itself."""
+    """The connection was lost and is reconnecting automatically."""
     FAILED = "failed"
-    """Was never up; the next use tries again."""
+    """The connection was never established; it is retried on next use."""
     REFUSED = "refused"
-    """Login or host key refused: not tried again until the user asks for it."""
+    """The login or host key was refused; retried only at the user's request."""
 
 
 class LoginStep(Struct, frozen=True):
-    """Step of an attempt: ``connect``, ``host key``, ``login``, ``forward``, ``dial-stdio``, ``sudo``."""
+    """One step of an SSH connection attempt and its result.
+
+    ``name`` is ``connect``, ``host key``, ``login``, ``forward``, ``dial-stdio`` or ``sudo``.
+    """
 
     name: str
     ok: bool
@@ -38,13 +41,13 @@ class LoginStep(Struct, frozen=True):
 
 
 class LinkReport(Struct, frozen=True):
-    """Report on an SSH connection. Times are seconds since the epoch."""
+    """State of an SSH connection. Times are in seconds since the epoch."""
 
     target: SshTarget
     phase: LinkPhase = LinkPhase.IDLE
     since: float = 0.0
     login: str = ""
-    """Successful method: ``agent key``, ``key /path``, ``certificate``, ``password``, ``keyboard-interactive``."""
+    """Successful authentication method: ``agent key``, ``key /path``, ``certificate``, ``password`` or the like."""
     server: str = ""
     """Server's software version: ``SSH-2.0-OpenSSH_9.2p1 Debian-2``."""
     fingerprint: str = ""
@@ -52,21 +55,23 @@ class LinkReport(Struct, frozen=True):
     steps: tuple[LoginStep, ...] = ()
     problem: BackendError | None = None
     attempt: int = 0
-    """Attempts since it was last up."""
+    """Number of attempts since the connection was last up."""
     next_try: float | None = None
 
 
-class Reach(Struct, frozen=True):
-    """How a node is reached, or why it cannot be."""
+class NodeAccessStatus(Struct, frozen=True):
+    """Status of the SSH access to a node's engine: the targets tried, the method that worked, or the error."""
 
     targets: tuple[SshTarget, ...] = ()
-    """All candidates, best first: from the mapping, the host name, the address, and through the manager."""
+    """SSH targets to try, best first: the host from the user's settings for the node, or else its host name and
+    address, followed by routes that use the manager as a jump host.
+    """
     link: LinkReport | None = None
-    """Link of the target in use, or tried last."""
+    """Report for the target in use, or else for the last one tried."""
     how: str = ""
-    """``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty until an engine has responded."""
+    """Access method: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty until an engine has responded."""
     note: str = ""
     steps: tuple[LoginStep, ...] = ()
-    """Steps in order, the login's first."""
+    """Connection steps in order, starting with the SSH login."""
     problem: BackendError | None = None
     skipped: tuple[str, ...] = ()

@@ -13,10 +13,10 @@ from backends import folders
 from backends.errors import TimedOut, Unreachable
 from backends.ssh import names, problems
 from backends.ssh.config import BrokenConfig, SshConfig, SshSettings, local_user
-from backends.ssh.target import METHODS, Fact, NodeMapping, SshTarget, mapping_of
+from backends.ssh.target import METHODS, NodeMapping, SettingSource, SshTarget, mapping_of
 
 #: Display name of the source of a mapping's values.
-MAPPED = "your mapping"
+MAPPED = "your SSH settings"
 #: Maximum length of a jump chain; a longer one is taken to be a loop.
 _MAX_HOPS = 8
 _TOKEN = re.compile(r"%(.)")
@@ -27,22 +27,26 @@ _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 
 @dataclass(frozen=True, slots=True)
 class Resolution:
-    """Targets of a node, the best first; empty for this node, which is never reached over SSH."""
+    """Candidate SSH targets of a node, best first. Empty for the local node, which is never reached over SSH."""
 
     targets: tuple[SshTarget, ...]
     mapping_name: str = ""
-    """Name of the mapping that was used; empty where there is none."""
+    """Host name, ID or pattern under which the user's SSH settings for this node are stored; empty if there are none.
+    """
     socket: str = ""
-    """Path of the engine's socket there, if the mapping has one."""
+    """Path of the remote engine's socket, if the user's SSH settings for this node specify one."""
     sudo: bool | None = None
     skipped: tuple[str, ...] = ()
-    """Messages about skipped names and addresses, with the reason."""
+    """One message for each of the node's names and addresses that was skipped as an SSH target, with the reason."""
     use_remote_context: bool = False
     """True if the remote docker CLI chooses the engine, as with ``docker -H ssh://``."""
 
 
 class TargetResolver:
-    """Resolves targets from the mappings first, then from the SSH config. Caches results until ``forget``."""
+    """Determines the SSH host, user and keys for a node, from the user's per-node settings and then the SSH config.
+
+    Results are cached until ``forget`` is called.
+    """
 
     def __init__(
         self,
@@ -54,7 +58,7 @@ class TargetResolver:
         self._config = config or SshConfig()
         self._environ = os.environ if environ is None else environ
         self.mappings: Mapping[str, NodeMapping] = mappings or {}
-        """Mappings by host name, ID or pattern; may be replaced at any time."""
+        """The user's SSH settings by node host name, ID or pattern; may be replaced at any time."""
 
     def forget(self) -> None:
         """Clears the cached SSH config."""
@@ -71,15 +75,15 @@ class TargetResolver:
         via: SshTarget | None = None,
         duplicate_name: bool = False,
     ) -> Resolution:
-        """Resolves a swarm node.
+        """Returns the SSH targets to try for a swarm node, best first.
 
         ``address`` is ``Status.Addr`` and ``manager_address`` is ``ManagerStatus.Addr``; a manager may report 0.0.0.0
-        or 127.0.0.1 in either. ``is_local`` marks this node. ``duplicate_name`` means that another node has the same
-        host name, so the address is tried first. ``via`` is the machine through which the swarm is reached, the last
-        resort for nodes that are not directly reachable.
+        or 127.0.0.1 in either. ``is_local`` means that the node is this machine, so it gets no targets.
+        ``duplicate_name`` means that another node has the same host name, so the address is tried first. ``via`` is the
+        machine through which the swarm is reached, the last resort for nodes that are not directly reachable.
 
         An unusable setting for one name or address skips only that candidate. Raises ``Unreachable`` if none is left,
-        or if the config for the name cannot be read.
+        or if the SSH config for the host name cannot be read.
         """
         if is_local:
             return Resolution(())
@@ -103,22 +107,22 @@ class TargetResolver:
         else:
             usable = names.reachable_address(address) or names.reachable_address(manager_address)
             if (address or manager_address) and not usable:
-                skipped.append(f"Its address {address or manager_address} means itself only.")
+                skipped.append(f"Its address {address or manager_address} is not reachable from other machines.")
             if names.is_host(hostname):
                 await add(self._from_hostname(hostname, overrides, name, "the node's host name"))
             elif hostname:
-                skipped.append(f"It calls itself {hostname!r}, which is no host name.")
+                skipped.append(f"Its name {hostname!r} is not a valid host name.")
             if usable:
                 await add(self._from_address(usable, targets[0] if targets else None, overrides, name))
             if duplicate_name and len(targets) > 1:
-                skipped.append(f"Another node is called {hostname} too: the address is tried before the name.")
+                skipped.append(f"Another node is also named {hostname}: the address is tried before the name.")
                 targets.reverse()
         if not targets:
             if problems:
                 raise problems[0]
             raise Unreachable(
-                " ".join(skipped) or "Neither a host name nor an address of this node is known.",
-                hint="Set its host in the mapping.",
+                " ".join(skipped) or "This node has no known host name or address.",
+                hint="Set its host in the SSH settings.",
             )
         targets = _distinct(targets)
         if via is not None and overrides.jump != "":
@@ -129,7 +133,7 @@ class TargetResolver:
         return Resolution(tuple(targets), name, overrides.socket, overrides.sudo, tuple(skipped))
 
     async def host(self, text: str, origin: str = "") -> SshTarget:
-        """Resolves ``[user@]host[:port]``. Raises ``Unreachable`` for anything else."""
+        """Returns the SSH target for a ``[user@]host[:port]`` string. Raises ``Unreachable`` if it is malformed."""
         try:
             hop = names.parse_hop(text)
         except ValueError as error:
@@ -137,26 +141,31 @@ class TargetResolver:
         return await self.login(hop.host, hop.user, hop.port, origin)
 
     async def login(self, host: str, user: str = "", port: int = 0, origin: str = "") -> SshTarget:
-        """Resolves a host; empty or 0 arguments are filled in from SSH's configuration. ``origin`` names the source of
-        the host. Raises ``Unreachable`` for an invalid host or user."""
+        """Returns the SSH target for ``host``, taking an empty ``user`` or a ``port`` of 0 from the SSH config.
+
+        ``origin`` describes where ``host`` came from. Raises ``Unreachable`` for an invalid host or user.
+        """
         if not names.is_host(host):
-            raise Unreachable(f"{host!r} is no host name or address.")
+            raise Unreachable(f"{host!r} is not a valid host name or address.")
         requested = NodeMapping(host=host, user=user, port=port)
         return await self._target(host, requested, origin or "as given", origin or "as given")
 
     async def _from_mapping(self, name: str, mapping: NodeMapping) -> SshTarget:
         if not names.is_host(mapping.host):
-            raise Unreachable(f"The mapping of {name} names {mapping.host!r}, which is no host name or address.")
+            raise Unreachable(
+                f"The SSH settings of {name} specify {mapping.host!r}, which is not a valid host name or address."
+            )
         return await self._target(mapping.host, mapping, MAPPED, MAPPED)
 
     async def _from_hostname(self, hostname: str, mapping: NodeMapping, name: str, source: str) -> SshTarget:
         return await self._target(hostname, mapping, MAPPED if name else "", source)
 
     async def _from_address(self, address: str, named: SshTarget | None, mapping: NodeMapping, name: str) -> SshTarget:
-        """Resolves an address. If a ``Host`` block matches the name, its user, port and keys apply to the address
-        too."""
+        """Resolves a node's IP address, reusing the user, port and keys of any ``Host`` block that matches its name."""
         if named is not None and named.origin.rpartition(", Host ")[0] and not names.is_address(named.host):
-            facts = tuple(Fact("host", address, "the node's address") if f.field == "host" else f for f in named.facts)
+            facts = tuple(
+                SettingSource("host", address, "the node's address") if f.field == "host" else f for f in named.facts
+            )
             return replace(named, host=address, facts=facts)
         return await self._target(address, mapping, MAPPED if name else "", "the node's address")
 
@@ -164,17 +173,17 @@ class TargetResolver:
         self, host: str, mapping: NodeMapping, mapped_by: str, host_source: str, depth: int = 0
     ) -> SshTarget:
         if mapping.user and not names.is_user(mapping.user):
-            raise Unreachable(f"{mapping.user!r} is no user name.")
+            raise Unreachable(f"{mapping.user!r} is not a valid user name.")
         # A mapping is overlaid on the SSH settings, so that both can be shown; without one, ssh sees the user (Match
         # user).
         mapped = mapped_by == MAPPED
         settings = await self._config.settings(host, "" if mapped else mapping.user, 0 if mapped else mapping.port)
-        facts: list[Fact] = []
+        facts: list[SettingSource] = []
 
         def choose(field: str, override: str, configured: str) -> str:
             value, source = (override, mapped_by) if override else (configured, settings.origin)
             facts.append(
-                Fact(
+                SettingSource(
                     field,
                     value,
                     source,
@@ -184,15 +193,15 @@ class TargetResolver:
             return value
 
         real = settings.get("hostname", host)
-        facts.append(Fact("host", real, settings.origin if real != host else host_source))
+        facts.append(SettingSource("host", real, settings.origin if real != host else host_source))
         user = choose("user", mapping.user, settings.get("user") or local_user())
         port = int(choose("port", str(mapping.port or ""), settings.get("port", "22")))
         if not names.is_host(real) or not names.is_user(user):
-            raise Unreachable(f"{user}@{real} of {settings.origin} is no login.")
+            raise Unreachable(f"{user}@{real} from {settings.origin} is not a valid login.")
         expand = self._expander(settings, host, real, user, port)
         jump = await self._jump(mapping, settings, expand, depth)
         facts.append(
-            Fact(
+            SettingSource(
                 "jump",
                 ", ".join(str(hop) for hop in jump) or "none",
                 mapped_by if mapping.jump is not None else settings.origin,
@@ -200,7 +209,7 @@ class TargetResolver:
         )
         keys = (expand(mapping.key),) if mapping.key else tuple(map(expand, settings.get_all("identityfile")))
         if mapping.key:
-            facts.append(Fact("key", mapping.key, mapped_by))
+            facts.append(SettingSource("key", mapping.key, mapped_by))
         specific = ", Host " in settings.origin
         command = settings.get("proxycommand")
         return SshTarget(
@@ -223,9 +232,11 @@ class TargetResolver:
             family={"inet": socket.AF_INET, "inet6": socket.AF_INET6}.get(settings.get("addressfamily"), 0),
             ciphers=_algorithms(settings, "Ciphers", real),
             macs=_algorithms(settings, "MACs", real),
-            exchanges=_algorithms(settings, "KexAlgorithms", real),
+            kex_algorithms=_algorithms(settings, "KexAlgorithms", real),
             host_key_types=_algorithms(settings, "HostKeyAlgorithms", real),
-            limit=float(settings.get("connecttimeout", "0")) if settings.get("connecttimeout", "0").isdigit() else 0.0,
+            connect_timeout=float(settings.get("connecttimeout", "0"))
+            if settings.get("connecttimeout", "0").isdigit()
+            else 0.0,
             origin=settings.origin if specific else mapped_by or host_source,
             facts=tuple(facts),
         )
@@ -233,18 +244,23 @@ class TargetResolver:
     async def _jump(
         self, mapping: NodeMapping, settings: SshSettings, expand: _Expander, depth: int
     ) -> tuple[SshTarget, ...]:
-        """Resolves the jump chain to one target per hop. Only the first hop's own config may add hops before it."""
+        """Returns an SSH target for each jump host in the ``ProxyJump`` chain.
+
+        As in ssh, only the first jump host may itself be reached through further jump hosts.
+        """
         text = expand.tokens(settings.get("proxyjump") if mapping.jump is None else mapping.jump)
         try:
             chain = names.parse_hops(text)
         except ValueError as error:
-            raise Unreachable(f"The jump {text!r} is not [user@]host[:port],….", original=str(error)) from error
+            raise Unreachable(
+                f"Invalid jump host {text!r}: expected [user@]host[:port].", original=str(error)
+            ) from error
         if chain and depth >= _MAX_HOPS:
-            raise Unreachable(f"The jump hosts lead in a circle: {text}.", hint="See ProxyJump in ~/.ssh/config.")
+            raise Unreachable(f"The jump hosts form a loop: {text}.", hint="See ProxyJump in ~/.ssh/config.")
         resolved: list[SshTarget] = []
         for number, hop in enumerate(chain):
             requested = NodeMapping(user=hop.user, port=hop.port, jump=None if number == 0 else "")
-            target = await self._target(hop.host, requested, "the jump", "the jump", depth + 1)
+            target = await self._target(hop.host, requested, "the jump host", "the jump host", depth + 1)
             resolved += [*target.jump, replace(target, jump=())]
         return tuple(resolved)
 
@@ -295,7 +311,7 @@ class _Expander:
         return self.tokens(_VARIABLE.sub(lambda m: self._environ.get(m[1], m[0]), text))
 
     def tokens(self, text: str) -> str:
-        """Expands only the tokens: ``ProxyJump`` supports nothing else, and the shell expands the rest of a
+        """Expands only ``%`` tokens. ``ProxyJump`` supports nothing else, and the shell expands the rest of a
         ``ProxyCommand``.
         """
         return _TOKEN.sub(lambda m: self._tokens.get(m[1], m[0]), text)
@@ -312,7 +328,10 @@ def _methods(settings: SshSettings) -> tuple[str, ...]:
 
 
 def _algorithms(settings: SshSettings, option: str, host: str) -> tuple[str, ...]:
-    """Returns a list of algorithms; empty where it is not set. Raises ``Unreachable`` where it excludes all."""
+    """Returns the algorithms that an SSH config option such as ``Ciphers`` lists; empty if the option is unset.
+
+    Raises ``Unreachable`` if the option is set but leaves no algorithm.
+    """
     configured = _split_option(settings, option.lower())
     if not configured and option.lower() in settings.values:
         raise problems.no_algorithm(host, option, ())
@@ -338,11 +357,9 @@ def _leads_through(via: SshTarget, target: SshTarget) -> bool:
 
 
 def through(via: SshTarget, target: SshTarget) -> SshTarget:
-    """Returns the target with ``via``, the machine through which the swarm is reached, placed before its own jump
-    hosts.
-    """
+    """Returns a copy of ``target`` that connects through ``via`` as its first jump host."""
     facts = tuple(fact for fact in target.facts if fact.field != "jump")
     hops = (replace(via, jump=()), *target.jump)
     also = ", ".join(str(hop) for hop in target.jump) or "directly"
-    jump_fact = Fact("jump", ", ".join(str(hop) for hop in hops), "the way to the swarm", also)
+    jump_fact = SettingSource("jump", ", ".join(str(hop) for hop in hops), "the connection to the swarm", also)
     return replace(target, jump=(*via.jump, *hops), facts=(*facts, jump_fact))

@@ -21,11 +21,11 @@ RELEASE_DELAY = 0.4
 _DROP_GRACE = 5.0
 
 
-class Use(StrEnum):
-    """Purpose of a session."""
+class SessionUse(StrEnum):
+    """What an SSH session is used for, which decides its priority when sessions run out."""
 
     SHORT = "short"
-    """Request that ends by itself."""
+    """A short-lived request."""
     LONG = "long"
     """Interactive or long-lived work: a shell, a command in a container, a log."""
     SPARE = "spare"
@@ -33,19 +33,22 @@ class Use(StrEnum):
 
 
 class SessionSlot:
-    """Slot of one session; freed once, however often ``free`` is called."""
+    """Reservation of one of the sessions that the SSH server allows per connection. ``free`` is idempotent."""
 
-    def __init__(self, sessions: Sessions, use: Use) -> None:
+    def __init__(self, sessions: Sessions, use: SessionUse) -> None:
         self._sessions: Sessions | None = sessions
         self.use = use
 
     @property
     def held(self) -> bool:
-        """True until it is freed."""
+        """True until the slot is freed."""
         return self._sessions is not None
 
-    def set_use(self, use: Use) -> bool:
-        """Changes the purpose of the session; returns whether that is allowed."""
+    def set_use(self, use: SessionUse) -> bool:
+        """Reclassifies the SSH session, such as from short to long-lived.
+
+        Returns false if the slot was already freed, or if the change would leave no session for short requests.
+        """
         sessions = self._sessions
         if sessions is None:
             return False
@@ -57,68 +60,72 @@ class SessionSlot:
         return True
 
     def free(self, *, opened: bool = True) -> None:
-        """Frees the slot: the session has ended, or was refused (not ``opened``)."""
+        """Frees the slot after the session has ended. Pass ``opened=False`` if the server refused the session."""
         sessions, self._sessions = self._sessions, None
         if sessions is not None:
             sessions.on_freed(self.use, opened)
 
 
 class Sessions:
-    """Counter of sessions that learns the server's limit."""
+    """Counts the open sessions on one SSH connection, and learns the server's ``MaxSessions`` limit from refusals."""
 
     def __init__(self) -> None:
         self.limit = DEFAULT_LIMIT
-        self._uses: Counter[Use] = Counter()
+        self._uses: Counter[SessionUse] = Counter()
         self.make_room: list[Callable[[], bool]] = []
-        """Callbacks tried in order when a session must wait; the first that releases an idle session returns true."""
+        """Callbacks that close an idle SSH session and return whether they did. Tried in order when the limit is
+        reached.
+        """
         self.drop_optional: list[Callable[[], bool]] = []
-        """Like ``make_room``, for optional streams."""
-        self._waiters: list[tuple[Use, asyncio.Future[None]]] = []
+        """Callbacks that close an events or stats stream to free its SSH session, and return whether they did."""
+        self._waiters: list[tuple[SessionUse, asyncio.Future[None]]] = []
         self._freed_at = float("-inf")
         self._unserved_at = float("-inf")
         self._dropped_at = float("-inf")
 
     @property
     def used(self) -> int:
-        """Number of slots taken."""
+        """Number of SSH sessions in use."""
         return self._uses.total()
 
     @property
     def has_waiters(self) -> bool:
-        """True while a session waits for a slot."""
+        """True while a caller is waiting for a free SSH session."""
         return bool(self._waiters)
 
     @property
     def crowded(self) -> bool:
-        """True if long-lived sessions use all their slots, leaving none for streams, or if a stream was just dropped
-        for one.
+        """True if no SSH session is available for optional streams (events, stats).
+
+        This is the case if shells and logs occupy every session except the one reserved for short requests, or if an
+        optional stream was just closed to free its session.
         """
         just_dropped = asyncio.get_running_loop().time() - self._dropped_at < _DROP_GRACE
-        return just_dropped or self._uses[Use.LONG] >= self._long_lived_slots
+        return just_dropped or self._uses[SessionUse.LONG] >= self._long_lived_slots
 
     def starved(self, since: float) -> bool:
-        """Returns whether a request is waiting for a slot, or failed to get one after loop time ``since``."""
-        return self._unserved_at > since or any(use is Use.SHORT for use, _ in self._waiters)
+        """Returns whether a short request is waiting for an SSH session, or gave up after loop time ``since``."""
+        return self._unserved_at > since or any(use is SessionUse.SHORT for use, _ in self._waiters)
 
     @property
     def _long_lived_slots(self) -> int:
         return max(1, self.limit - 1)
 
-    def has_room_for(self, use: Use) -> bool:
-        """Returns whether another session for ``use`` would still leave a slot for short requests."""
-        long_lived = self._uses[Use.LONG] + (self._uses[Use.SPARE] if use is Use.SPARE else 0)
-        return use is Use.SHORT or long_lived < self._long_lived_slots
+    def has_room_for(self, use: SessionUse) -> bool:
+        """Returns whether one more session of type ``use`` would still leave an SSH session for short requests."""
+        long_lived = self._uses[SessionUse.LONG] + (self._uses[SessionUse.SPARE] if use is SessionUse.SPARE else 0)
+        return use is SessionUse.SHORT or long_lived < self._long_lived_slots
 
-    async def take(self, use: Use = Use.SHORT) -> SessionSlot:
-        """Waits for a slot, in FIFO order, and takes it.
+    async def take(self, use: SessionUse = SessionUse.SHORT) -> SessionSlot:
+        """Waits until the server's limit allows another SSH session, in FIFO order, and reserves it.
 
-        Raises ``Unreachable`` immediately for an optional stream that would take the last slot.
+        Raises ``Unreachable`` immediately for an optional stream that would take the last session.
         """
         while self.used >= self.limit or not self.has_room_for(use):
-            if use is Use.SPARE and not self.has_room_for(use):
+            if use is SessionUse.SPARE and not self.has_room_for(use):
                 raise Unreachable("The server allows no more sessions.")
             if self.used >= self.limit and not any(release() for release in tuple(self.make_room)):
-                self._drop_excess(self._long_lived_slots - (use is Use.LONG and self.has_room_for(use)))
+                self._drop_excess(self._long_lived_slots - (use is SessionUse.LONG and self.has_room_for(use)))
             waiter = asyncio.get_running_loop().create_future()
             self._waiters.append((use, waiter))
             try:
@@ -126,7 +133,7 @@ class Sessions:
             except asyncio.CancelledError:
                 if (use, waiter) in self._waiters:
                     self._waiters.remove((use, waiter))
-                    if use is Use.SHORT:
+                    if use is SessionUse.SHORT:
                         self._unserved_at = asyncio.get_running_loop().time()
                 else:
                     self._wake_next()  # cancelled after being woken: pass the slot on
@@ -135,24 +142,24 @@ class Sessions:
         self._drop_excess(self._long_lived_slots)
         return SessionSlot(self, use)
 
-    def on_use_changed(self, old: Use, new: Use) -> None:
-        """Called by ``SessionSlot.set_use``."""
+    def on_use_changed(self, old: SessionUse, new: SessionUse) -> None:
+        """Updates the counts after a session was reclassified from ``old`` to ``new``, and wakes a waiter."""
         self._uses[old] -= 1
         self._uses[new] += 1
         self._drop_excess(self._long_lived_slots)
         self._wake_next()
 
-    def on_freed(self, use: Use, opened: bool) -> None:
-        """Called by ``SessionSlot.free``."""
+    def on_freed(self, use: SessionUse, opened: bool) -> None:
+        """Counts an SSH session as closed and wakes a waiter. ``opened`` is false if the server had refused it."""
         self._uses[use] -= 1
         if opened:
             self._freed_at = asyncio.get_running_loop().time()
         self._wake_next()
 
     def on_refused(self) -> bool:
-        """Updates the limit after the server refused a session.
+        """Lowers the assumed session limit after the SSH server refused a session.
 
-        Returns whether waiting can help, i.e. whether it allows any.
+        Returns whether a retry can succeed, which is false if the server allows no sessions at all.
         """
         settled = asyncio.get_running_loop().time() - self._freed_at > 2 * RELEASE_DELAY
         if settled and self.used > 0:
@@ -160,22 +167,25 @@ class Sessions:
         return self.used > 0 or not settled
 
     def reset(self) -> None:
-        """Forgets the limit for a new connection, whose server may have another one."""
+        """Resets the limit for a new connection, whose server may have a different limit."""
         self.limit = DEFAULT_LIMIT
         self._wake_next()
 
     def _drop_excess(self, max_sessions: int) -> None:
-        """Drops an optional stream if long-lived sessions leave no slot for requests."""
-        spare = self._uses[Use.SPARE]
-        too_many = spare > 0 and self._uses[Use.LONG] + spare > max_sessions
+        """Closes one optional stream (events, stats) if more than ``max_sessions`` long-lived SSH sessions are open."""
+        spare = self._uses[SessionUse.SPARE]
+        too_many = spare > 0 and self._uses[SessionUse.LONG] + spare > max_sessions
         if too_many and any(drop() for drop in tuple(self.drop_optional)):
             self._dropped_at = asyncio.get_running_loop().time()
 
     def _wake_next(self) -> None:
-        """Wakes the first waiter for which there is a slot, and streams that will find none."""
+        """Wakes the first caller waiting for an SSH session that can now have one.
+
+        A waiting optional stream is woken even if there is no room for it, so that it fails instead of blocking.
+        """
         for use, waiter in tuple(self._waiters):
             has_room = self.has_room_for(use)
-            if (self.used < self.limit and has_room) or (use is Use.SPARE and not has_room):
+            if (self.used < self.limit and has_room) or (use is SessionUse.SPARE and not has_room):
                 self._waiters.remove((use, waiter))
                 if not waiter.done():
                     waiter.set_result(None)

@@ -1,7 +1,7 @@
 """Login shells and commands on a remote machine, with or without a terminal, as raw bytes.
 
-With asyncssh's default, UTF-8 text, the first invalid byte would close the connection and all its channels. Passing
-asyncssh a descriptor would leave the user's terminal permanently non-blocking.
+With asyncssh's default, UTF-8 text, the first invalid byte would close the connection and all its channels. The
+terminal's file descriptors are not handed to asyncssh either, since it would leave them permanently non-blocking.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.ssh import problems
 from backends.ssh.channels import ChannelSession, open_session
 from backends.ssh.pool import SshLink, SshPool
-from backends.ssh.sessions import Use
+from backends.ssh.sessions import SessionUse
 from backends.ssh.target import SshTarget
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class Collector(ChannelSession):
     """Buffer of a command's output, with a limit for each stream."""
 
     def __init__(self, cap: int = DEFAULT_CAP, until: bytes | None = None) -> None:
-        """The collector is done as soon as stdout contains ``until``."""
+        """If ``until`` is given, collection ends as soon as stdout contains it."""
         self._cap, self._until = cap, until
         self._streams = (bytearray(), bytearray())
         self.skipped = 0
@@ -85,21 +85,21 @@ async def run(
     collector = Collector(cap)
     await run_collecting(link, command, collector, stdin=stdin, limit=limit, end_input=True)
     if collector.status is None:
-        raise Disconnected(f"The connection to {link.target.host} ended before the command did.")
+        raise Disconnected(f"The connection to {link.target.host} closed before the command finished.")
     return Completed(collector.status, collector.stdout, collector.stderr, collector.skipped)
 
 
 async def run_collecting(
     link: SshLink, command: str, collector: Collector, *, stdin: bytes, limit: float, end_input: bool
 ) -> None:
-    """Runs ``command`` until the collector is done, then ends it."""
+    """Runs a remote ``command``, passing its output to ``collector``. Closes the channel once the collector is done."""
     import asyncssh
 
     try:
         channel = await open_session(link, collector, command)
     except asyncssh.ChannelOpenError as error:
         raise Unreachable(
-            f"{link.target.host} runs no commands for {link.target.user}.",
+            f"{link.target.host} does not allow {link.target.user} to run commands.",
             hint="Its sshd_config may forbid it (ForceCommand, MaxSessions 0, a restricted key).",
             original=str(error),
         ) from error
@@ -126,7 +126,7 @@ _HIGH_WATER = 512 * 1024
 
 
 class SshShell(ChannelSession):
-    """Implements ``backends.api.ExecSession``."""
+    """``ExecSession`` for a shell or command that runs on a remote machine over SSH."""
 
     def __init__(self, link: SshLink, command: tuple[str, ...], stack: contextlib.AsyncExitStack) -> None:
         self._link, self._command, self._stack = link, command, stack
@@ -143,7 +143,7 @@ class SshShell(ChannelSession):
 
     @property
     def command(self) -> tuple[str, ...]:
-        """Command that was started; empty for the login shell."""
+        """The command being run; empty for the login shell."""
         return self._command
 
     async def read(self) -> bytes:
@@ -163,11 +163,11 @@ class SshShell(ChannelSession):
         """Sends input with back pressure. Raises ``Disconnected`` once the shell no longer accepts input."""
         await self._writable.wait()
         if self._channel is None or self._ended.is_set():
-            raise Disconnected("The shell takes no more input: it has ended.")
+            raise Disconnected("The shell has exited and accepts no more input.")
         try:
             self._channel.write(data)
         except OSError as error:
-            raise Disconnected("The shell takes no more input: it has ended.", original=str(error)) from error
+            raise Disconnected("The shell has exited and accepts no more input.", original=str(error)) from error
 
     async def write_eof(self) -> None:
         if self._channel is not None:
@@ -190,7 +190,7 @@ class SshShell(ChannelSession):
         return self._code
 
     async def close(self) -> None:
-        """Drops the channel, which sends the shell a hang-up, and releases the connection."""
+        """Closes the channel, which sends the shell SIGHUP, and releases the connection."""
         if self._channel is not None:
             self._channel.close()
         await self._stack.aclose()
@@ -204,11 +204,11 @@ class SshShell(ChannelSession):
             options = {"term_type": term, "term_size": (columns, rows)}
         try:
             command = self._command[0] if self._command else None
-            self._channel = await open_session(self._link, self, command, Use.LONG, **options)
+            self._channel = await open_session(self._link, self, command, SessionUse.LONG, **options)
         except asyncssh.ChannelOpenError as error:
             target = self._link.target
             raise Unreachable(
-                f"{target.host} gives {target.user} no {'terminal' if term else 'session'}.",
+                f"{target.host} does not allow {target.user} to open a {'terminal' if term else 'session'}.",
                 hint="Its sshd_config may forbid it (PermitTTY, ForceCommand, MaxSessions 0).",
                 original=str(error),
             ) from error
@@ -216,11 +216,11 @@ class SshShell(ChannelSession):
     # -- called by asyncssh -----------------------------------------------------------------------------
 
     def connection_made(self, chan: SSHClientChannel[bytes]) -> None:
-        """Keeps the channel while it is being opened; data may arrive before ``start`` has it."""
+        """Stores the channel early, because data may arrive before ``start`` receives the channel."""
         self._channel = chan
 
     def data_received(self, data: bytes, datatype: int | None) -> None:
-        """Receives output of either stream."""
+        """Buffers stdout and stderr for ``read``, and pauses the channel while the buffer is full."""
         self._pieces.append(data)
         self._buffered_bytes += len(data)
         self._arrived.set()
@@ -257,8 +257,10 @@ async def open_shell(
     size: tuple[int, int] = (80, 24),
     term: str = "xterm-256color",
 ) -> SshShell:
-    """Opens a login shell on a machine, or runs a command there, over the connection shared with its engine. ``size``
-    is (columns, rows); ``term`` empty gives it no terminal. Raises ``BackendError``."""
+    """Opens a login shell or runs a command on a machine, over the connection shared with its engine.
+
+    ``size`` is (columns, rows). If ``term`` is empty, no terminal is allocated. Raises ``BackendError``.
+    """
     async with contextlib.AsyncExitStack() as stack:
         link = await stack.enter_async_context(pool.lease(target))
         await link.connect()

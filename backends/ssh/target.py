@@ -1,4 +1,4 @@
-"""Login targets: address, user and keys as one frozen value, and the user's mappings."""
+"""Immutable SSH login targets (address, user and keys), and the user's per-node SSH settings."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ METHODS = ("publickey", "keyboard-interactive", "password")
 
 
 @dataclass(frozen=True, slots=True)
-class Fact:
-    """One setting of a target and its source, e.g.
+class SettingSource:
+    """One SSH setting and where it came from, such as (``port``, ``2222``, ``~/.ssh/config``).
 
-    ``port``, ``2222``, ``~/.ssh/config``. ``also`` lists overridden sources.
+    ``also`` describes the value that this one overrides, if any.
     """
 
     field: str
@@ -27,7 +27,7 @@ class Fact:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeMapping:
-    """User's settings for reaching a node; empty ones are left to SSH's own configuration."""
+    """The user's SSH settings for a node. Empty fields fall back to the SSH config."""
 
     host: str = ""
     user: str = ""
@@ -35,16 +35,19 @@ class NodeMapping:
     jump: str | None = None
     """Comma-separated ``[user@]host[:port]``; ``""`` means no jump host, ``None`` defers to the SSH config."""
     key: str = ""
-    """Path of the private key, ``~`` allowed; no other is tried then."""
+    """Path of the private key, which may start with ``~``. If set, no other key is tried."""
     socket: str = ""
     """Path of the remote engine socket; empty for the default."""
     sudo: bool | None = None
-    """True if ``sudo -n docker`` may be tried; ``None`` leaves it to the general setting."""
+    """Whether ``sudo -n docker`` may be tried; ``None`` uses the global setting."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SshTarget:
-    """A login on a machine. Equal targets share one connection; ``origin`` and ``facts`` are not compared."""
+    """Everything needed for one SSH login: host, user, keys and jump hosts.
+
+    Equal targets share one connection; ``origin`` and ``facts`` are not compared.
+    """
 
     host: str
     user: str
@@ -53,9 +56,9 @@ class SshTarget:
     """Paths of private keys, in the order they are tried; missing files are skipped."""
     certificates: tuple[str, ...] = ()
     agent: str = ""
-    """Path of the agent's socket; empty for none."""
+    """Path of the ssh-agent socket; empty if no agent is used."""
     keys_only: bool = False
-    """True to use only those of the agent's keys that are among ``keys`` (``IdentitiesOnly``)."""
+    """If true, agent keys are used only if they are among ``keys`` (``IdentitiesOnly``)."""
     methods: tuple[str, ...] = METHODS
     batch: bool = False
     """True if prompts are disabled (``BatchMode``)."""
@@ -73,22 +76,27 @@ class SshTarget:
     """``socket.AF_INET``, ``AF_INET6`` or 0 for both."""
     ciphers: tuple[str, ...] = ()
     macs: tuple[str, ...] = ()
-    exchanges: tuple[str, ...] = ()
+    kex_algorithms: tuple[str, ...] = ()
     """Key exchange algorithms."""
     host_key_types: tuple[str, ...] = ()
-    """Algorithms in order of preference; empty leaves these four to asyncssh."""
-    limit: float = 0.0
+    """Host key algorithms in order of preference.
+
+    If empty, asyncssh's defaults are used; the same goes for ``ciphers``, ``macs`` and ``kex_algorithms``.
+    """
+    connect_timeout: float = 0.0
     """Connect timeout in seconds; 0 uses the default."""
     origin: str = field(default="", compare=False)
-    """Source for display: ``your SSH settings``, ``~/.ssh/config, Host worker-*``, ``the node's address``."""
-    facts: tuple[Fact, ...] = field(default=(), compare=False)
+    """Where the target came from, for display: ``your SSH settings``, ``~/.ssh/config, Host worker-*`` or ``the node's
+    address``.
+    """
+    facts: tuple[SettingSource, ...] = field(default=(), compare=False)
 
     def __str__(self) -> str:
         return format_address(self.host, self.port, self.user)
 
     @property
     def url(self) -> str:
-        """``ssh://user@host:port``, as ``--host`` takes it."""
+        """``ssh://user@host:port``, in the format accepted by ``--host``."""
         plain = ":" in self.host and self.port == 22
         return f"ssh://{format_address(f'[{self.host}]' if plain else self.host, self.port, self.user)}"
 
@@ -99,14 +107,14 @@ class SshTarget:
 
     @property
     def key_name(self) -> str:
-        """Name in known_hosts: the alias, else the host; the port only where it is not 22."""
+        """Host name used in known_hosts: the alias if set, else the host. Includes the port unless it is 22."""
         if self.host_key_alias:
             return self.host_key_alias
         return self.host if self.port == 22 else f"[{self.host}]:{self.port}"
 
 
 def mapping_of(mappings: Mapping[str, NodeMapping], hostname: str, node_id: str = "") -> tuple[str, NodeMapping | None]:
-    """Returns (name, mapping) for a node, or (``""``, ``None``).
+    """Finds the user's SSH settings for a node. Returns (matching key, settings), or (``""``, ``None``).
 
     Matches by ID, then by host name, then by the first matching pattern (``worker-*``).
     """
@@ -120,5 +128,5 @@ def mapping_of(mappings: Mapping[str, NodeMapping], hostname: str, node_id: str 
 
 
 def hop_target(target: SshTarget) -> SshTarget:
-    """Returns the last hop before a target, with the hops before that one."""
+    """Returns the last jump host of ``target`` as a target that is reached through the preceding jump hosts."""
     return replace(target.jump[-1], jump=target.jump[:-1])

@@ -2,7 +2,8 @@
 
 ``fold`` computes the next snapshot from the last one and new inputs; it is pure. ``relations``, ``evaluation``,
 ``health``, ``placement`` and ``findings`` derive information from a snapshot; they are also pure, and cache their
-results until something relevant changes. ``store`` owns the latest snapshot and the events. A ``feed`` keeps one
-engine's part up to date: ``listening`` reads its events, ``agenda`` decides what to query and when, ``fetcher`` runs
-the queries, and ``engine_status`` tracks the engine's own status.
+results until something relevant changes. ``store`` owns the latest snapshot and the events.
+
+A ``feed`` keeps one engine's data up to date: ``listening`` reads its events, ``agenda`` decides what to query and
+when, ``fetcher`` runs the queries, and ``engine_status`` tracks the engine's own status.
 """

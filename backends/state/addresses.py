@@ -21,7 +21,7 @@ class AddressUse(Struct, frozen=True):
     """
 
     subnet: str
-    """First IPv4 subnet (or IPv6, where there is no other); empty where there is none."""
+    """The first IPv4 subnet, or else the first IPv6 subnet; empty if there is none."""
     used: int
     size: int | None
     """Assignable addresses (excluding network, broadcast and gateway); ``None`` for IPv6 and networks without IPAM."""
@@ -29,9 +29,9 @@ class AddressUse(Struct, frozen=True):
     tasks: int = 0
     balancers: int = 0
     containers: int = 0
-    """Addresses of containers that belong to no task."""
+    """Number of addresses used by standalone containers."""
     estimated: bool = False
-    """True if tasks were estimated from their services' replica counts, since they are not listed."""
+    """True if the task count was estimated from replica counts, because tasks have not been fetched."""
 
     @property
     def free(self) -> int | None:
@@ -66,7 +66,7 @@ def pool_size(configs: Iterable[IpamConfig]) -> int | None:
 
 
 def rough_size(network: Network) -> int:
-    """Approximates ``pool_size`` without parsing addresses; 0 without an IPv4 subnet."""
+    """Quickly estimates the number of assignable IPv4 addresses in a network; 0 if it has no IPv4 subnet."""
     size = 0
     for config in network.ipam.configs:
         if (whole := _SIZES.get((config.ip_range or config.subnet).partition("/")[2])) and ":" not in config.subnet:

@@ -37,48 +37,50 @@ class Rule:
 
     id: str
     when: str
-    """The condition as a clause: ``a service is missing replicas``."""
+    """The condition as shown to the user, such as ``a service is missing replicas``."""
     check: str = ""
-    """Check whose findings fire this rule; empty for one-off events."""
+    """Name of the check (``Finding.check``) whose findings trigger this rule; empty if an event triggers it instead."""
     wait: float = 0.0
     """Seconds for which the condition must last."""
     severe: bool = False
-    """Whether the bell also rings by default."""
+    """Whether the rule rings the terminal bell by default."""
     only_errors: bool = False
-    """Whether warnings are left out."""
-    tell: tuple[str, ...] | None = None
-    """The user's choice of ``CHANNELS``; ``None`` uses the default."""
+    """Whether to ignore warnings and fire only for errors."""
+    notify: tuple[str, ...] | None = None
+    """The notification channels (see ``CHANNELS``) that the user chose for this rule; ``None`` uses the default."""
     cause: str = ""
-    """Rule whose alarm covers this one if it just fired for the same object."""
+    """ID of the rule for a likely root cause. If that rule has just fired for the same object, this one sends no
+    notification.
+    """
     off: tuple[str, ...] = ()
-    """Name patterns for which the rule never fires; ``*`` disables it."""
+    """Glob patterns of object names for which the rule never fires; ``*`` disables the rule."""
 
     @property
     def channels(self) -> tuple[str, ...]:
         """Channels through which the rule notifies."""
-        return self.tell if self.tell is not None else ("bell", "message") if self.severe else ("message",)
+        return self.notify if self.notify is not None else ("bell", "message") if self.severe else ("message",)
 
     @property
     def is_off(self) -> bool:
         return "*" in self.off
 
     def excludes(self, name: str) -> bool:
-        """Returns whether the rule is disabled for this name."""
+        """Returns whether the rule is disabled for the object called ``name``."""
         return any(fnmatchcase(name, pattern) for pattern in self.off)
 
 
 RULES: tuple[Rule, ...] = (
-    Rule(id="replicas", when="a service lacks replicas", check="replicas", wait=30.0, severe=True, cause="memory"),
+    Rule(id="replicas", when="a service is missing replicas", check="replicas", wait=30.0, severe=True, cause="memory"),
     Rule(id="node-down", when="a node is down", check="nodes", wait=10.0, severe=True),
     Rule(id="quorum", when="the swarm has no quorum", check="quorum", wait=10.0, severe=True, only_errors=True),
     Rule(id="leader", when="another manager becomes leader"),
-    Rule(id="memory", when="a container is killed for memory", severe=True),
+    Rule(id="memory", when="a container is OOM-killed", severe=True),
     Rule(id="unhealthy", when="a container is unhealthy, or keeps restarting", check="health", wait=30),
-    Rule(id="update", when="the update of a service is paused", check="updates"),
+    Rule(id="update", when="a service update is paused", check="updates"),
     Rule(id="network-full", when="under 10 % of a network's addresses are left", check="networks"),
     Rule(id="disk-full", when="under 10 % of a node's disk is free", check="disk", wait=30),
-    Rule(id="load", when="a container lacks memory or CPU: near its limit, waiting, killed", check="load", tell=()),
-    Rule(id="certificate", when="the root certificate ends within 30 days", check="certificate"),
+    Rule(id="load", when="a container is near its memory limit, throttled or OOM-killed", check="load", notify=()),
+    Rule(id="certificate", when="the root certificate expires within 30 days", check="certificate"),
 )
 
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
@@ -91,32 +93,33 @@ class Alarm:
     """An active or resolved problem."""
 
     rule: str
-    about: str
+    subject_id: str
     key: Key
-    """Object to navigate to."""
+    """The affected object, which the user can navigate to from the alarm."""
     name: str
     severity: Severity
     why: str
-    """Message of the finding."""
+    """Description of the problem."""
     error: str = ""
     since: float
     start_unknown: bool = False
-    """Whether it started at an unknown time before ``since``."""
-    over: float | None = None
+    """True if the problem started at an unknown time before ``since``."""
+    resolved_at: float | None = None
     fired_at: float | None = None
-    """When it fired; ``None`` if it is pending, muted or pre-existing."""
+    """Time at which the alarm fired; ``None`` if it is pending, muted or pre-existing."""
     preexisting: bool = False
-    """Whether it was already present at the first read: it is shown but does not fire."""
+    """True if the problem was already present when the data was first loaded. Such an alarm is shown but does not fire.
+    """
     due: bool = False
-    """Whether it has lasted long enough to fire."""
+    """Whether the problem has lasted long enough for the alarm to fire."""
     muted: bool = False
-    """Whether it is muted until it resolves."""
+    """Whether the alarm is muted until the problem is resolved."""
     times: int = 1
     """Number of occurrences, counting recurrences within ``REFIRE_DELAY``."""
 
     @property
     def id(self) -> AlarmId:
-        return self.rule, self.about
+        return self.rule, self.subject_id
 
     @property
     def listed(self) -> bool:
@@ -135,31 +138,34 @@ class Alarms:
     past: tuple[Alarm, ...] = ()
     """Resolved alarms, oldest first."""
     fired: tuple[Alarm, ...] = ()
-    """Alarms that fired in this step."""
+    """Alarms that fired in the most recent call to ``advance``."""
     next: float = 0.0
     """Time at which the next alarm fires if nothing changes."""
     mutes: Mapping[AlarmId, float] = field(default_factory=dict)
-    """End time of each timed mute."""
+    """Time until which each temporarily muted alarm stays muted."""
     leader: str = ""
     first_read: Mapping[str, float] = field(default_factory=dict)
-    """When the swarm (empty key) and each node's containers were first read."""
+    """Time at which the swarm's objects (empty key) and each node's containers were first loaded."""
     last_findings: tuple[Finding, ...] = ()
 
     @property
     def listed(self) -> tuple[Alarm, ...]:
-        """All alarms that are shown."""
+        """Alarms to show to the user: the resolved ones, then those that are due or pre-existing."""
         return (*self.past, *(alarm for alarm in self.current.values() if alarm.listed))
 
     def rule_of(self, alarm: Alarm) -> Rule:
         return next(rule for rule in self.rules if rule.id == alarm.rule)
 
     def is_muted(self, alarm: Alarm, now: float) -> bool:
-        """Returns whether the alarm is muted, or its rule excludes the name."""
+        """Returns whether the alarm is muted, or its rule is disabled for the affected object."""
         return alarm.muted or self.mutes.get(alarm.id, 0.0) > now or self.rule_of(alarm).excludes(alarm.name)
 
 
-def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: float) -> Alarms:
-    """Returns the next state, or the same object if nothing changed. ``events`` are those since the previous state."""
+def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: float) -> Alarms:
+    """Fires and resolves alarms for a new snapshot. Returns the new state, or ``state`` itself if nothing changed.
+
+    ``events`` are the events received since the previous call.
+    """
     unchanged = replace(state, fired=()) if state.fired else state
     managed = snapshot.is_manager and not snapshot.manager_problem
     if snapshot.link.state is not LinkState.LIVE or (managed and _SWARM - snapshot.listed.keys()):
@@ -183,7 +189,14 @@ def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: floa
             if health.running < health.wanted and ("replicas", about) not in present:
                 key = Key(Kind.SERVICE, about)
                 placeholder = Alarm(
-                    rule="replicas", about=about, key=key, name="", severity="err", why="", since=now, preexisting=True
+                    rule="replicas",
+                    subject_id=about,
+                    key=key,
+                    name="",
+                    severity="err",
+                    why="",
+                    since=now,
+                    preexisting=True,
                 )
                 present[placeholder.id] = placeholder
     if "memory" in active:
@@ -199,12 +212,14 @@ def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: floa
     past = list(state.past)
     next_check = float("inf")
     for alarm in state.current.values():
-        if alarm.over is None and alarm.id not in present:
+        if alarm.resolved_at is None and alarm.id not in present:
             if _lacks_metrics(alarm, active, snapshot):
                 next_check = now + _NO_METRICS_RECHECK
             else:
-                alarm = replace(alarm, over=now)
-        if alarm.over is None or (now - alarm.over < REFIRE_DELAY and (alarm.listed or alarm.preexisting)):
+                alarm = replace(alarm, resolved_at=now)
+        if alarm.resolved_at is None or (
+            now - alarm.resolved_at < REFIRE_DELAY and (alarm.listed or alarm.preexisting)
+        ):
             current[alarm.id] = alarm
         elif alarm.listed:
             past.append(alarm)
@@ -218,7 +233,7 @@ def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: floa
             if now < fires_at:
                 next_check = min(next_check, fires_at)
             elif not alarm.muted and not rule.excludes(alarm.name):
-                cause = current.get((rule.cause, alarm.about))
+                cause = current.get((rule.cause, alarm.subject_id))
                 cause_fired_at = cause.fired_at if cause is not None else None
                 alarm = replace(alarm, fired_at=cause_fired_at or now)
                 if cause_fired_at is None:
@@ -240,33 +255,32 @@ def follow(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: floa
 
 
 def mute(state: Alarms, alarm: Alarm, until: float | None = None) -> Alarms:
-    """Mutes an alarm until ``until``, or else until it resolves. A time in the past unmutes it."""
+    """Mutes an alarm until the time ``until``, or until it resolves if that is ``None``. A past time unmutes it."""
     if (existing := state.current.get(alarm.id)) is not None:
         state = replace(state, current={**state.current, alarm.id: replace(existing, muted=until is None)})
     return replace(state, mutes={**state.mutes, alarm.id: until or 0.0}, next=0.0)
 
 
 def _lacks_metrics(alarm: Alarm, rules: Mapping[str, Rule], snapshot: Snapshot) -> bool:
-    """Returns whether the alarm depends on node metrics that are not being read, so that its status is unknown."""
+    """Returns whether a disk or load alarm cannot be re-evaluated, because its node currently reports no metrics."""
     check = rules[alarm.rule].check if alarm.rule in rules else ""
-    subject = snapshot.containers.get(alarm.about) or snapshot.tasks.get(alarm.about)
-    load = snapshot.load.get(subject.node_id if subject is not None else alarm.about)
+    subject = snapshot.containers.get(alarm.subject_id) or snapshot.tasks.get(alarm.subject_id)
+    load = snapshot.load.get(subject.node_id if subject is not None else alarm.subject_id)
     return load is not None and ((check == "disk" and not load.disk) or (check == "load" and not load.at))
 
 
 def _merge(old: Alarm, new: Alarm) -> Alarm:
-    """Updates a continuing or recurring alarm with the current message.
-
-    One that escalated to an error counts as new.
+    """Updates a continuing or recurring alarm with the current message. An alarm that escalated to an error counts as
+    new.
     """
     if not old.why:
         return new
     if new.severity == "err" != old.severity:
         return replace(new, since=old.since, preexisting=False, muted=old.muted)
-    recurred = old.over is not None
+    recurred = old.resolved_at is not None
     if not recurred and (old.why, old.error) == (new.why, new.error):
         return old
-    updates = {name: getattr(new, name) for name in ("key", "name", "why", "error", "over")}
+    updates = {name: getattr(new, name) for name in ("key", "name", "why", "error", "resolved_at")}
     return replace(old, times=old.times + recurred * new.times, **updates)
 
 
@@ -292,7 +306,7 @@ def _from_findings(
         started = (finding.since or _oldest_failure(finding.key, snapshot, now)) if preexisting else now
         yield Alarm(
             rule=rule.id,
-            about=finding.key.id,
+            subject_id=finding.key.id,
             key=finding.key,
             name=finding.name,
             severity=finding.severity,
@@ -305,8 +319,9 @@ def _from_findings(
 
 
 def _oldest_failure(key: Key, snapshot: Snapshot, now: float) -> float | None:
-    """Returns the time of the oldest known task failure within ``FAILURE_WINDOW``, the only start time of a service
-    that keeps failing.
+    """Returns the time of a service's oldest known task failure within ``FAILURE_WINDOW``.
+
+    For a service that keeps failing, this is the only indication of when the problem started.
     """
     tasks = relations(snapshot).tasks_of(key.id)
     failed = [task.since for task in tasks if task.failed and task.since and now - task.since < FAILURE_WINDOW]
@@ -324,18 +339,20 @@ def _oom_alarm(event: Event, snapshot: Snapshot, first_read: float, now: float) 
     name = relations(snapshot).short_name(event.name, event.attributes.get("com.docker.swarm.task.id", ""))
     return Alarm(
         rule="memory",
-        about=service or event.id,
+        subject_id=service or event.id,
         key=Key(Kind.SERVICE, service) if service else Key(Kind.CONTAINER, event.id),
         name=owner.name if owner is not None else name,
         severity="err",
-        why="the kernel killed a process of it for memory",
+        why="one of its processes was OOM-killed",
         since=at,
-        over=at,
+        resolved_at=at,
         preexisting=at - first_read < STARTUP_GRACE,
     )
 
 
 def _leader_alarm(snapshot: Snapshot, leader: str, previous: str, now: float) -> Alarm:
     node, old = snapshot.nodes[leader], snapshot.nodes.get(previous)
-    why = f"is leader now, after {old.name if old is not None else previous[:12]}"
-    return Alarm(rule="leader", about="", key=node.key, name=node.name, severity="warn", why=why, since=now, over=now)
+    why = f"is the new leader, replacing {old.name if old is not None else previous[:12]}"
+    return Alarm(
+        rule="leader", subject_id="", key=node.key, name=node.name, severity="warn", why=why, since=now, resolved_at=now
+    )

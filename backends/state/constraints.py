@@ -26,7 +26,7 @@ class Constraint(Struct, frozen=True):
 
     @property
     def subject(self) -> str:
-        """The required property for display: ``label disk=ssd``, ``role manager``."""
+        """What the constraint tests for, as display text such as ``label disk=ssd`` or ``role manager``."""
         lower = self.key.lower()
         for prefix, noun in (("node.labels.", "label "), ("engine.labels.", "engine label ")):
             if lower.startswith(prefix):
@@ -36,7 +36,7 @@ class Constraint(Struct, frozen=True):
             "node.hostname": "host name",
             "node.id": "id",
             "node.ip": "address",
-            "node.platform.os": "system",
+            "node.platform.os": "OS",
             "node.platform.arch": "architecture",
         }
         return f"{nouns.get(lower, self.key)} {self.value}"
@@ -52,7 +52,6 @@ def parse_constraint(text: str) -> Constraint | None:
 
 
 def satisfies(node: Node, constraint: Constraint) -> bool:
-    """Returns whether ``node`` meets ``constraint``."""
     key, lower = constraint.key, constraint.key.lower()
     if lower == "node.ip":
         return _matches_address(node.address, constraint.value) is constraint.equal

@@ -1,6 +1,7 @@
 """Pure functions that give events a severity and a description.
 
-Attributes of node and service updates: moby ``daemon/events.go`` (``logNodeEvent``, ``logServiceEvent``).
+The attributes of node and service update events are defined in moby's ``daemon/events.go`` (``logNodeEvent``,
+``logServiceEvent``).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from backends.state.wording import exit_text, image_change, short_image
 
 
 class ContainerLookup(Protocol):
-    """Source of container names: a snapshot or a draft."""
+    """Any object with a ``containers`` mapping, such as a snapshot; used to look up an event's container."""
 
     @property
     def containers(self) -> Mapping[str, Container]:
@@ -23,7 +24,7 @@ class ContainerLookup(Protocol):
 
 
 _Description = tuple[str, str]
-"""(severity, text)"""
+"""An event's severity and readable text."""
 
 _ENGINE = EventSource.ENGINE
 _SIGNALS = {
@@ -44,9 +45,10 @@ _SEVERITY_ORDER = ("", "ok", "chg", "warn", "err")
 
 
 def describe(event: Event, lookup: ContainerLookup, ahead: float = 0.0) -> Event:
-    """Fills in ``severity`` and ``text``, based on the state just before the event.
+    """Returns a copy of a Docker event with a ``severity`` and a readable ``text``, such as ``healthy → unhealthy``.
 
-    Routine events and those that already have a text (derived events, markers) only get ``ahead``, their clock offset.
+    ``lookup`` holds the containers as they were just before the event. For routine events, and events that already have
+    a text, only the clock offset ``ahead`` is set.
     """
     describer = _DESCRIBERS.get(event.type) if event.source is _ENGINE and not event.text else None
     level, text = describer(event, lookup) if describer is not None else ("", "")
@@ -162,7 +164,7 @@ def _node(event: Event, lookup: ContainerLookup) -> _Description:
     worst, parts = "", []
     for name, old, new in _changes(event, ("state", "availability", "role", "leader", "reachability")):
         if name == "leader":
-            parts.append("is the leader now" if new == "true" else "no longer the leader")
+            parts.append("became the leader" if new == "true" else "no longer the leader")
         elif name == "reachability":
             parts.append(f"manager {new}")
         elif name == "role":

@@ -10,15 +10,15 @@ from backends.versions import is_older
 #: Purpose by driver name, short enough for a row of a narrow list. The driver of the network ``none`` is ``null``.
 DRIVERS: Mapping[str, str] = MappingProxyType(
     {
-        "bridge": "containers of one node talk together, behind its address",
-        "overlay": "services and containers of all nodes talk together",
-        "macvlan": "containers are on the LAN, each with a MAC of its own",
-        "ipvlan": "containers are on the LAN with the MAC of their node",
-        "host": "containers have the interfaces and ports of the node",
-        "null": "containers have loopback and nothing else",
+        "bridge": "connects containers on one node, behind NAT",
+        "overlay": "connects services and containers across all nodes",
+        "macvlan": "containers are on the LAN, each with its own MAC",
+        "ipvlan": "containers are on the LAN and share the node's MAC",
+        "host": "containers use the node's interfaces and ports",
+        "null": "containers have only loopback",
     }
 )
-_PLUGIN = "a plugin: what it does is in its own manual"
+_PLUGIN = "a plugin: see its documentation"
 
 
 def purpose(driver: str) -> str:
@@ -33,7 +33,7 @@ _DUAL_LOGGING_SINCE = (20, 10)
 
 
 def readable(driver: str, options: Mapping[str, str] | None = None, version: str = "") -> bool:
-    """Returns whether a log written with ``driver`` can be read.
+    """Returns whether ``docker logs`` works for a container that uses the log driver ``driver``.
 
     An engine of unknown version is assumed to be recent.
     """

@@ -21,7 +21,7 @@ def services_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealt
 
 
 def listed_tasks(service: Service, snapshot: Snapshot) -> tuple[Task, ...] | None:
-    """Returns the tasks of a service, or ``None`` where they were never listed."""
+    """Returns the tasks of a service, or ``None`` if they have never been fetched."""
     if not _tasks_read(service, snapshot):
         return None
     return relations(snapshot).tasks_of(service.id)

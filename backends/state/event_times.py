@@ -1,4 +1,4 @@
-"""Pure functions for event timestamps: which clock set them, that clock's offset, and replayed removals."""
+"""Pure functions that correct event timestamps for clock offsets and for replayed removal events."""
 
 from __future__ import annotations
 
@@ -14,7 +14,11 @@ _CLOCK_TOLERANCE = 0.2
 
 
 def fix_removal_times(events: Sequence[Event]) -> list[Event]:
-    """Moves replayed removals back to when they happened. ``events`` are from one engine, in stream order."""
+    """Corrects the timestamps of swarm ``remove`` events that the engine replays from its history.
+
+    The engine stamps them with the time of the replay, so each gets the time of a neighbouring event instead.
+    ``events`` are from one engine, in stream order.
+    """
     result = list(events)
     if "remove" not in [event.action for event in result]:
         return result
@@ -51,10 +55,10 @@ _BY_MANAGER = frozenset({"created", "pending", "orphaned"})
 
 
 def choose_offset(current: ClockOffset | None, new: ClockOffset) -> ClockOffset:
-    """Chooses between two measurements of a clock.
+    """Chooses between the current and a new measurement of an engine's clock offset.
 
-    Keeps the current one unless the new one contradicts it (the clock was set) or is twice as precise, since each
-    change may reorder an engine's events.
+    Keeps ``current`` unless ``new`` contradicts it (the clock was adjusted) or is twice as precise, since each change
+    of offset may reorder an engine's events.
     """
     if current is None:
         return new
@@ -69,7 +73,10 @@ def leader_of(nodes: Mapping[str, Node]) -> str:
 
 
 def stamped_by(event: Event, leader: str) -> str:
-    """Returns the ID of the node whose clock stamped an event. Managers report the swarm's objects with the time at
-    which the leader recorded them, but removals with their own time (moby's ``eventTimestamp``)."""
+    """Returns the ID of the node whose clock timestamped an event.
+
+    Managers report swarm events with the time at which the leader recorded them, except for removals, which carry the
+    reporting manager's time (moby's ``eventTimestamp``).
+    """
     of_leader = event.action in _BY_MANAGER if event.type == "task" else base_action(event) != "remove"
     return leader if event.scope == "swarm" and of_leader else event.node_id

@@ -1,4 +1,4 @@
-"""Problems that need attention in a snapshot, worst first."""
+"""Finds the problems in a snapshot that need attention, such as missing replicas or a node that is down."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
-from backends.model import Container, Key, Kind, Node, Snapshot, Task, Trouble
+from backends.model import Container, Key, Kind, NetworkCheckFault, Node, Snapshot, Task
 from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
 from backends.state.evaluation import services_health
 from backends.state.grouping import Grouping, Memo
@@ -16,7 +16,7 @@ from backends.state.ports import PublishedAt
 from backends.state.relations import FEW_NETWORKS, Relations, relations
 from backends.state.service_health import ServiceHealth
 from backends.state.severity import Severity
-from backends.state.wording import duration, listing, plural, short_image, size
+from backends.state.wording import count_of, duration, listing, plural, short_image, size
 
 #: Key of the doctor's findings; opening it goes to the doctor page.
 DOCTOR = Key(Kind.SWARM, "doctor")
@@ -30,29 +30,32 @@ _LOW_USAGE = 0.2
 
 
 class Finding(Struct, frozen=True):
-    """Problem that needs attention."""
+    """A problem that needs the operator's attention, such as a service that is missing replicas."""
 
     check: str
-    """Check ID, as used by ``dnet-tui check`` and alarm rules: ``replicas updates nodes quorum certificate networks
-    ports health disk load``. ``doctor`` marks what only the doctor finds, which is neither checked nor fires alarms.
+    """Check ID, as used by ``dnet-tui check`` and alarm rules.
+
+    One of ``replicas``, ``updates``, ``nodes``, ``quorum``, ``certificate``, ``networks``, ``ports``, ``health``,
+    ``disk`` or ``load``. The ID ``doctor`` marks findings from the network doctor, which ``dnet-tui check`` and alarms
+    ignore.
     """
     key: Key
     name: str
     severity: Severity
     word: str
-    """State word: ``failing``, ``down``, ``pending``, …"""
+    """State label, e.g. ``failing``, ``down`` or ``pending``."""
     message: str
     error: str = ""
     """The engine's full error text, unless ``message`` already contains it."""
     since: float | None = None
     suggestions: tuple[str, ...] = ()
-    """IDs of actions that help: ``logs``, ``open``, ``why``, ``rollback``, ``activate``, ``inspect``."""
+    """IDs of suggested actions: ``logs``, ``open``, ``why``, ``rollback``, ``activate``, ``inspect``."""
     hint: str = ""
-    """Effect of the action, if its title does not make that clear: ``roll back to shop/worker:1.9``."""
+    """What a suggested action would do, if its title is not enough: ``roll back to shop/worker:1.9``."""
 
     @property
     def kind(self) -> Kind:
-        """Kind of its object; a plain engine counts as a node."""
+        """Kind of the affected object; a standalone engine counts as a node."""
         return Kind.NODE if self.key.kind is Kind.ENGINE else self.key.kind
 
 
@@ -77,26 +80,32 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     troubled = _TROUBLE.of(s.containers, "trouble")
     short = _resource_findings(snapshot)
     return _SORTED.get(
-        (slow, quick, troubled, short, s.examined),
+        (slow, quick, troubled, short, s.network_faults),
         lambda: tuple(
             sorted(
-                (*slow, *quick, *_container_findings(troubled, relations(s)), *short, *map(_from_doctor, s.examined)),
+                (
+                    *slow,
+                    *quick,
+                    *_container_findings(troubled, relations(s)),
+                    *short,
+                    *map(_from_doctor, s.network_faults),
+                ),
                 key=_urgency,
             )
         ),
     )
 
 
-def _from_doctor(trouble: Trouble) -> Finding:
+def _from_doctor(trouble: NetworkCheckFault) -> Finding:
     severity: Severity = "err" if trouble.severe else "warn"
     word = "failing" if trouble.severe else "degraded"
     return Finding("doctor", DOCTOR, trouble.name, severity, word, trouble.message, "", trouble.since, ("doctor",))
 
 
 def _resource_findings(s: Snapshot) -> tuple[Finding, ...]:
-    """Returns memory, CPU and disk findings.
+    """Returns the problems with memory, CPU and disk usage.
 
-    The object stays the same while the findings do, although the metrics always change.
+    Returns the same tuple object as long as the problems are unchanged, even though the metrics keep changing.
     """
     current = _LOAD.get(
         (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed), lambda: tuple(_load_findings(s))
@@ -109,28 +118,28 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
     index = relations(s)
     for node_id, load in s.load.items():
         if load.disk_pressure:
-            message = f"its disk is nearly full: less than a tenth of {size(load.disk)} is free for docker"
+            message = f"its disk is nearly full: less than 10 % of {size(load.disk)} is free for docker"
             key = Key(Kind.NODE if node_id in s.nodes else Kind.ENGINE, node_id)
             yield Finding("disk", key, s.node_name(node_id), "warn", "filling", message, "", None, ("open",))
-        if not load.short:
+        if not load.under_pressure:
             continue
         # If the engine denies access, tasks stand in for the containers.
         workloads: dict[str, Container | Task] = {
             task.container_id[:ID_LENGTH]: task for task in index.tasks_on(node_id)
         }
         workloads |= {container.id[:ID_LENGTH]: container for container in index.containers_on(node_id)}
-        for id in load.short:
+        for id in load.under_pressure:
             usage, workload = load.containers.get(id), workloads.get(id)
             if usage is None or workload is None:
                 continue
             reasons = []
             # Recent OOM events are reported by ``_oom_findings``.
             if usage.killed and s.killed.keys().isdisjoint((workload.id, workload.service_id)):
-                reasons.append(f"{plural(usage.killed, 'process', 'processes')} of it killed for memory")
+                reasons.append(f"{plural(usage.killed, 'process', 'processes')} OOM-killed")
             if usage.memory_pressure:
-                reasons.append(f"nears its memory limit of {size(usage.memory_limit)}, where the kernel kills it")
+                reasons.append(f"near its memory limit of {size(usage.memory_limit)}, at risk of an OOM kill")
             if usage.throttled >= HEAVY_THROTTLING:
-                reasons.append("waits much of the time for its CPU limit")
+                reasons.append("often throttled by its CPU limit")
             if not reasons:
                 continue
             yield Finding(
@@ -163,7 +172,7 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
     key = Key(Kind.SWARM, s.swarm.id if s.swarm else membership.cluster_id)
     if membership.state in ("locked", "error", "pending"):
         message = {
-            "locked": "this manager is locked; its key opens it: docker swarm unlock",
+            "locked": "this manager is locked; unlock it with: docker swarm unlock",
             "pending": "this node is still joining the swarm",
             "error": "this node cannot take part in the swarm",
         }[membership.state]
@@ -177,24 +186,26 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
     if q.word == "failed":
         message = (
             f"no quorum: {q.reachable} of {plural(q.managers, 'manager')} up, {q.needed} needed; "
-            "the swarm runs on, but nothing in it can be changed"
+            "tasks keep running, but nothing can be changed"
         )
         yield Finding("quorum", key, "swarm", "err", "failed", message, q.problem, None, ("nodes",))
     elif s.manager_problem:
         # The managers are unknown: this engine was only just queried, or has not responded yet.
-        message = "no quorum: the swarm runs on, but nothing in it can be changed"
+        message = "no quorum: tasks keep running, but nothing can be changed"
         problem = s.manager_problem
         yield Finding("quorum", key, "swarm", "err", "failed", message, problem, None, ("nodes",))
     elif q.word == "degraded":
         lost = [n.name for n in s.nodes.values() if n.manager and n.manager.reachability != "reachable"]
         message = (
-            f"{q.reachable} of {plural(q.managers, 'manager')} reachable, {listing(lost)} not; "
+            f"{q.reachable} of {plural(q.managers, 'manager')} reachable, {listing(lost)} unreachable; "
             f"survives the loss of {q.survives} more"
         )
         yield Finding("quorum", key, "swarm", "warn", "degraded", message, "", None, ("nodes",))
     if s.swarm is not None and s.swarm.ca_expires is not None and s.swarm.ca_expires - now < _CA_SOON:
         left = s.swarm.ca_expires - now
-        message = f"its root certificate ends in {duration(left)}" if left > 0 else "its root certificate ended"
+        message = (
+            f"its root certificate expires in {duration(left)}" if left > 0 else "its root certificate has expired"
+        )
         yield Finding("certificate", key, "swarm", "warn" if left > 0 else "err", "degraded", message)
 
 
@@ -206,21 +217,21 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
         service = s.services[id]
         message, error, suggestions, hint = h.reason, h.error, ["open"], ""
         if stuck:
-            message, suggestions = f"{h.reason}; the others do not start", ["why", "open"]
+            message, suggestions = f"{h.reason}; the others are not starting", ["why", "open"]
         elif h.word == "failing":
             suggestions = ["logs", "open"]
         elif h.word == "pending":
             suggestions = ["why", "open"]
             why = why_pending(service, s)
             if why is not None and not why.fitting and why.nodes:
-                message = f"{h.running} of {h.wanted} replicas; no suitable node: {why.summary}"
+                message = f"{count_of(h.running, h.wanted, 'replicas')}; no suitable node: {why.summary}"
         if h.word in ("failing", "degraded") and service.previous_image not in ("", service.image):
             suggestions.append("rollback")
             hint = f"roll back to {short_image(service.previous_image)}"
         if error and error in message:
             error = ""
         if now - s.killed.get(service.id, 0.0) < RECENT:
-            message += "; the kernel kills it at its memory limit"
+            message += "; OOM-killed at its memory limit"
         yield Finding(
             "updates" if h.word == "updating" or (h.word == "degraded" and h.running >= h.wanted) else "replicas",
             service.key,
@@ -236,12 +247,12 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
 
 
 def _oom_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
-    """Yields services and containers that were recently OOM-killed and are running again."""
+    """Yields a warning for each service or container that was recently OOM-killed but has recovered."""
     for id, at in s.killed.items():
         subject = s.services.get(id) or s.containers.get(id)
         healthy = id not in health or health[id].severity not in ("err", "warn", "chg")
         if subject is not None and healthy and now - at < RECENT:
-            message = "the kernel killed a process of it for memory"
+            message = "one of its processes was OOM-killed"
             yield Finding("load", subject.key, subject.name, "warn", "degraded", message, "", at, ("open", "logs"))
 
 
@@ -268,7 +279,7 @@ def _node_findings(s: Snapshot) -> Iterator[Finding]:
 
 
 def _describe_rescheduled(node: Node, index: Relations) -> str:
-    """Describes how many of a lost node's listed tasks now run elsewhere."""
+    """Describes how many tasks of an unreachable node were restarted on other nodes."""
     tasks = [t for t in index.tasks_on(node.id) if t.state == "running" and t.slot]
     if not tasks:
         return ""
@@ -301,7 +312,7 @@ def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
             continue
         reported.add((p.port, p.protocol))
         key = Key(Kind.SERVICE, p.service_id) if p.service_id else Key(Kind.CONTAINER, p.container_id)
-        message = f"wants port {p.port}/{p.protocol} too: {p.conflict}"
+        message = f"also needs port {p.port}/{p.protocol}: {p.conflict}"
         yield Finding("ports", key, p.name, "warn", "degraded", message, "", None, ("open",))
 
 
@@ -311,7 +322,7 @@ def _container_findings(troubled: Sequence[Container], index: Relations) -> Iter
         word, message = h.word, h.reason
         if container.state == "restarting":
             code = "" if container.exit_code is None else f" (exit {container.exit_code})"
-            word, message = "failing", f"its engine restarts it again and again{code}"
+            word, message = "failing", f"keeps restarting{code}"
         elif container.state == "dead":
             message = "its engine could not remove it"
         since = container.since

@@ -1,4 +1,4 @@
-"""Groups of a snapshot map's objects, updated by looking only at the objects that changed."""
+"""Incrementally updated indices that group the objects in a snapshot's maps."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ R = TypeVar("R")
 
 
 class Grouping(Generic[V]):
-    """Index of a map's objects by one or more group names (service, node, …).
+    """Index that groups the objects of a snapshot map by name, such as tasks by service ID.
 
-    A snapshot's maps are immutable and unchanged objects keep their identity, so moving to the next map costs work only
-    for the objects that differ. The fold reports those (``replaced``); otherwise one pass of identity checks finds
-    them. Any map may follow any other: results depend only on the map passed in.
+    A snapshot's maps are immutable and unchanged objects keep their identity, so updating the index for a new map only
+    processes the objects that differ. These are either reported through ``replaced`` or found by one pass of identity
+    checks. Maps may be passed in any order: results depend only on the map passed in.
     """
 
     def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
-        """``names`` gives the groups of an object; ``order`` is the sort key within a group."""
+        """``names`` returns the groups of an object; ``order`` is the sort key within a group."""
         self._names = names
         self._order = order
         self._source: Mapping[str, V] = {}
@@ -29,11 +29,14 @@ class Grouping(Generic[V]):
         self._resolved: dict[str, tuple[V, ...]] = {}
         self._newest: Mapping[str, V] = self._source
         self._written: set[str] = set()
-        """IDs by which ``_newest`` may differ from ``_source``."""
+        """IDs whose values may differ between ``_source`` and ``_newest``."""
         _ALL.add(self)
 
     def of(self, source: Mapping[str, V], name: str) -> tuple[V, ...]:
-        """Returns the sorted members of one group; the same tuple again while none of them changed."""
+        """Returns the sorted objects of ``source`` in group ``name``.
+
+        The same tuple object is returned until one of its members changes.
+        """
         if source is not self._source:
             self._advance(source)
         members = self._resolved.get(name)
@@ -50,7 +53,7 @@ class Grouping(Generic[V]):
         return self._ids.get(name, ())
 
     def sizes(self, source: Mapping[str, V]) -> dict[str, int]:
-        """Counts the members of each group."""
+        """Returns the number of members of each group."""
         self._advance(source)
         return dict(zip(self._ids, map(len, self._ids.values()), strict=True))
 
@@ -88,7 +91,10 @@ class Grouping(Generic[V]):
             self._ids.setdefault(name, {})[key] = None
 
     def note(self, old: Mapping[str, V], new: Mapping[str, V], ids: Collection[str]) -> None:
-        """See ``replaced``. An index that is no longer queried releases its objects."""
+        """Records which IDs differ between ``old`` and ``new``; see ``replaced``.
+
+        If too many changes accumulate without a query, the index is cleared to release its objects.
+        """
         if old is self._newest:
             self._newest = new
             self._written.update(ids)
@@ -100,13 +106,13 @@ _ALL: WeakSet[Grouping[Any]] = WeakSet()
 
 
 def replaced(old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:
-    """Notifies all indices that ``new`` differs from ``old`` in at most these IDs. This is only an optimization."""
+    """Tells every ``Grouping`` index that map ``new`` differs from ``old`` only in ``ids``, which saves it a scan."""
     for grouping in _ALL:
         grouping.note(old, new, ids)
 
 
 class Memo(Generic[R]):
-    """Cache of a single result, valid while all its inputs are identical objects and ``tick`` is equal."""
+    """Caches a single result for as long as all inputs are the same objects and ``tick`` is unchanged."""
 
     def __init__(self) -> None:
         self._inputs: tuple[object, ...] | None = None

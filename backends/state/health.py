@@ -1,6 +1,6 @@
-"""Health of tasks, nodes, networks, containers and the quorum, each as a state word and a reason.
+"""Health of tasks, nodes, networks, containers and the quorum, each as a state label and a reason.
 
-All lists use the same state words; ``severity(word)`` gives the colour class.
+All lists use the same state labels; ``severity(word)`` returns a label's colour class.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from backends.state.severity import Severity, severity
 
 
 class Health(Struct, frozen=True):
-    """A state word, its severity, and an optional reason."""
+    """An object's state, such as ``running`` or ``failed``, with its severity and an optional reason."""
 
     word: str
     severity: Severity
@@ -25,18 +25,21 @@ def _health(word: str, reason: str = "") -> Health:
 
 
 def node_health(node: Node) -> Health:
-    """Returns ``ready``, ``down``, ``unknown``, ``degraded`` (a manager that raft does not reach), ``drained`` or
-    ``paused``. The reason is the swarm's own message where it has one."""
+    """Returns a node's health.
+
+    The state is ``ready``, ``down``, ``unknown``, ``degraded`` (a manager that Raft cannot reach), ``drained`` or
+    ``paused``. The reason is the swarm's own message, if there is one.
+    """
     if node.state == "down":
-        return _health("down", node.message or "its engine does not answer the managers")
+        return _health("down", node.message or "its engine does not respond to the managers")
     if node.state != "ready":
-        return _health("unknown", node.message or "the managers have not heard from it")
+        return _health("unknown", node.message or "the managers have had no heartbeat from it")
     if node.manager is not None and node.manager.reachability == "unreachable":
-        return _health("degraded", "the other managers do not reach it")
+        return _health("degraded", "the other managers cannot reach it")
     if node.availability == "drain":
-        return _health("drained", "takes no tasks; those it had were moved")
+        return _health("drained", "accepts no tasks; existing tasks were moved")
     if node.availability == "pause":
-        return _health("paused", "takes no new tasks; those it has go on")
+        return _health("paused", "accepts no new tasks; existing tasks keep running")
     return _health("ready")
 
 
@@ -51,11 +54,15 @@ _CONTAINER_STATES = {
 
 
 def container_health(container: Container) -> Health:
-    """Returns ``running healthy starting paused complete failed failing shutdown updating unknown``. Swarm stops a task
-    by SIGTERM or SIGKILL: an exit by one of them is ``shutdown``."""
+    """Returns a container's health.
+
+    The state is one of ``running``, ``healthy``, ``starting``, ``paused``, ``complete``, ``failed``, ``failing``,
+    ``shutdown``, ``updating`` or ``unknown``. An exit caused by SIGTERM or SIGKILL counts as ``shutdown``, because
+    Swarm stops tasks with these signals.
+    """
     if container.state == "running":
         if container.health == "unhealthy":
-            return _health("failing", "its health check fails")
+            return _health("failing", "its health check is failing")
         if container.health in ("healthy", "starting"):
             return _health(container.health)
         return _health("running")
@@ -70,47 +77,49 @@ def container_health(container: Container) -> Health:
 
 
 def network_health(network: Network, use: AddressUse) -> Health:
-    """Returns ``ready``, ``filling`` (less than a tenth of the addresses, or fewer than four, are left) or ``failing``
-    (none is left, or an overlay was never given a subnet)."""
+    """Returns a network's health.
+
+    The state is ``ready``, ``filling`` (less than 10% of the addresses, or fewer than four, are free) or ``failing``
+    (no address is free, or an overlay was never assigned a subnet).
+    """
     # A network that was never allocated has no driver either.
     if network.is_swarm and network.driver in ("overlay", "") and not network.config_only and not network.subnets:
         return _health(
             "failing",
-            "the swarm could not give it a subnet (an overlap, or the pools are used up); its tasks stay New",
+            "the swarm could not allocate a subnet (an overlap, or the pools are exhausted); its tasks stay New",
         )
     free, size = use.free, use.size
     if free is None or size is None:
         return _health("ready")
     base = f"{use.used} of {size} addresses used in {use.subnet}"
     if free == 0 and size > 0:
-        return _health("failing", f"{base}; no task fits any more")
+        return _health("failing", f"{base}; no room for more tasks")
     if free < 4 or free * 10 < size:
         return _health("filling", f"{base}; {free} more {'fits' if free == 1 else 'fit'}")
     return _health("ready")
 
 
 class Quorum(Struct, frozen=True):
-    """Manager quorum: whether it holds, and how many more managers may fail."""
+    """Whether the managers have quorum, and how many more of them may fail."""
 
     managers: int
     reachable: int
     needed: int
-    """Majority of ``managers``."""
+    """Number of managers needed for quorum."""
     leader: Node | None
     held: bool
-    """True if there is a leader, as far as known."""
+    """True if the swarm is believed to have a leader."""
     problem: str = ""
     """The engine's error message if the swarm has no leader or is locked."""
 
     @property
     def survives(self) -> int:
-        """Number of managers that may still fail before the swarm can no longer be changed."""
+        """Number of additional manager failures that the swarm can tolerate without losing quorum."""
         return max(0, self.reachable - self.needed) if self.held else 0
 
     @property
     def word(self) -> str:
-        """``healthy``, ``degraded`` (a manager is missing) or ``failed``; ``unknown`` where this engine is no
-        manager."""
+        """``healthy``, ``degraded`` (a manager is missing), ``failed`` (no quorum) or ``unknown`` (no data)."""
         if not self.managers:
             return "unknown"
         if not self.held:
@@ -119,7 +128,7 @@ class Quorum(Struct, frozen=True):
 
 
 def quorum(snapshot: Snapshot) -> Quorum:
-    """Evaluates the quorum as this engine knows it.
+    """Returns the quorum status as seen by the connected engine.
 
     Without a leader, node states are outdated, and only this engine is certain to be reachable.
     """

@@ -12,13 +12,13 @@ from backends.state.relations import relations
 
 
 def monitored_nodes(snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the nodes whose metrics are read: those whose engine responded or denied access."""
+    """Returns the IDs of the nodes to collect metrics from: those whose engine responded or denied access."""
     reachable = {id for id, link in snapshot.links.items() if link.state in (LinkState.LIVE, LinkState.DENIED)}
     return {snapshot.node_id, *reachable}
 
 
 def load_of(snapshot: Snapshot, key: Key) -> Load | None:
-    """Returns the load of a container, task, service, stack or node; ``None`` if it has no metrics.
+    """Returns the resource usage of a container, task, service, stack or node; ``None`` if it has no metrics.
 
     A node's CPU is in percent of all its cores.
     """
@@ -51,9 +51,9 @@ def load_of(snapshot: Snapshot, key: Key) -> Load | None:
 
 
 def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, Load]]:
-    """Yields the loads of the containers of a task, service or stack.
+    """Yields each replica of a task, service or stack with its resource usage.
 
-    On nodes whose engine is not accessible, the swarm's tasks identify the containers.
+    A replica is given as its task if that is known, else as its container.
     """
     index = relations(snapshot)
     tasks: Iterable[Task] = ()
@@ -81,7 +81,7 @@ def replicas(snapshot: Snapshot, key: Key) -> Iterator[tuple[Task | Container, L
 
 
 def history_key(snapshot: Snapshot, key: Key) -> str:
-    """Returns the key of an object's load in the history; empty if it has none of its own."""
+    """Returns the key under which an object's past metrics are stored; empty unless it is a container, task or node."""
     if key.kind is Kind.TASK and key.id in snapshot.tasks:
         return snapshot.tasks[key.id].container_id[:ID_LENGTH]
     return key.id[:ID_LENGTH] if key.kind is Kind.CONTAINER else key.id if key.kind is Kind.NODE else ""
@@ -100,18 +100,18 @@ def _sum(rates: Sequence[float]) -> float:
 
 
 def total(loads: Iterable[Load]) -> Load:
-    """Sums loads. The sum has a limit only if every part has one; ``throttled`` is the maximum."""
+    """Adds up resource usage. The sum has a limit only if every part has one; ``throttled`` is the maximum."""
     parts = tuple(loads)
     return Load(
-        cpu=sum(one.cpu for one in parts),
-        memory=sum(one.memory for one in parts),
-        memory_limit=sum(one.memory_limit for one in parts) if all(one.memory_limit for one in parts) else 0,
-        cpu_limit=sum(one.cpu_limit for one in parts) if all(one.cpu_limit for one in parts) else 0.0,
-        received=_sum([one.received for one in parts]),
-        sent=_sum([one.sent for one in parts]),
-        read=sum(one.read for one in parts),
-        written=sum(one.written for one in parts),
-        processes=sum(one.processes for one in parts),
-        throttled=max((one.throttled for one in parts), default=0.0),
-        killed=sum(one.killed for one in parts),
+        cpu=sum(load.cpu for load in parts),
+        memory=sum(load.memory for load in parts),
+        memory_limit=sum(load.memory_limit for load in parts) if all(load.memory_limit for load in parts) else 0,
+        cpu_limit=sum(load.cpu_limit for load in parts) if all(load.cpu_limit for load in parts) else 0.0,
+        received=_sum([load.received for load in parts]),
+        sent=_sum([load.sent for load in parts]),
+        read=sum(load.read for load in parts),
+        written=sum(load.written for load in parts),
+        processes=sum(load.processes for load in parts),
+        throttled=max((load.throttled for load in parts), default=0.0),
+        killed=sum(load.killed for load in parts),
     )

@@ -1,4 +1,4 @@
-"""Messages for ``Snapshot.manager_problem``."""
+"""Messages that explain why an engine cannot report the swarm's objects, such as a lost quorum."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ import re
 
 from backends.model import EngineInfo
 
-NO_LEADER = "The swarm has no leader: too few managers are reachable to agree on anything."
-NO_RESPONSE = "The swarm's managers do not answer in time."
+NO_LEADER = "The swarm has no leader: too few managers are reachable for a quorum."
+NO_RESPONSE = "The swarm's managers do not respond in time."
 _RPC = re.compile(r"\brpc error: code = \w+ desc = ")
 
 
 def plain_error(error: str) -> str:
-    """Strips the gRPC prefix, and reports a missing leader with the same message as a failed request."""
+    """Returns a swarm error without its gRPC prefix, or the standard ``NO_LEADER`` message if there is no leader."""
     return NO_LEADER if "does not have a leader" in error else _RPC.sub("", error)
 
 
@@ -23,10 +23,10 @@ def why_no_manager(info: EngineInfo) -> str:
         case "" | "inactive":
             return "This engine is not part of a swarm."
         case "locked":
-            return "This manager is locked: docker swarm unlock opens it."
+            return "This manager is locked: run docker swarm unlock."
         case "pending":
             return "This node is still joining the swarm."
         case "error":
             return plain_error(membership.error) or "This node cannot take part in the swarm."
     error = plain_error(membership.error)
-    return error or "This node is a worker: it knows its own containers, not the swarm's services."
+    return error or "This node is a worker: it sees only its own containers, not the swarm's services."

@@ -1,4 +1,4 @@
-"""Names of other services and machines in the environment, command and labels of a service."""
+"""Finds references to other services and hosts in a service's environment, command and labels."""
 
 from __future__ import annotations
 
@@ -14,15 +14,18 @@ class MentionedHost(Value, frozen=True, kw_only=True):
 
     name: str
     variable: str
-    """Where it appears: an environment variable, a label, or ``its command``. The value may contain a password."""
+    """Where the host name was found: the name of an environment variable or label, or ``its command``.
+
+    The value is not stored, because it may contain a password.
+    """
     port: int = 0
     """Port that follows the name; 0 for none."""
     sure: bool = True
-    """False for a bare word, which may not be a host at all."""
+    """True if the context, such as a URL or a port, shows that this is a host name; false for a bare word."""
 
 
 class Mention(Value, frozen=True, kw_only=True):
-    """Service that another one names."""
+    """A service that another service refers to by name."""
 
     service: Service
     host: MentionedHost
@@ -35,7 +38,7 @@ _HOST = re.compile(
     r"""(?P<host>[A-Za-z0-9][\w.-]*)(?::(?P<port>\d+)(?!\w)|(?=$|[/,;\s"')\]?&]))(?![^/\s,]*@)"""
 )
 _WORD = re.compile(r"[A-Z]?[a-z]+|[A-Z]+")
-#: Last words of variable names whose value is a host, and of those whose value is not.
+#: Suffixes of variable names whose value is a host, and of those whose value is not.
 _HOSTS = re.compile("host|hosts|hostname|server|servers|addr|address|endpoint|upstream|url|uri")
 _OTHERS = re.compile(
     "user|username|password|name|db|dbname|database|schema|role|env|environment|mode|type|kind|driver|dialect|engine"
@@ -44,7 +47,7 @@ _OTHERS = re.compile(
 
 
 def hosts(service: Service) -> Iterator[MentionedHost]:
-    """Yields the hosts that a service appears to connect to; from its command and labels, only definite ones."""
+    """Yields the hosts that a service appears to connect to. Bare words in its command and labels are ignored."""
     for pair in service.env:
         variable, _, value = pair.partition("=")
         if variable != "HOSTNAME":  # the container's own
@@ -65,7 +68,7 @@ def _hosts(variable: str, value: str) -> Iterator[MentionedHost]:
 
 
 def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
-    """Returns the other services that a service mentions, each once.
+    """Returns the other services that a service's environment, command or labels refer to, each once.
 
     A service matches by name, by an alias on a shared network, or by an alias in the same stack even without a shared
     network.
@@ -79,7 +82,10 @@ def mentioned(service: Service, snapshot: Snapshot) -> tuple[Mention, ...]:
 
 
 def resolve_host(host: str, caller: Service, snapshot: Snapshot) -> tuple[Service, ...]:
-    """Returns the services that ``host`` refers to for ``caller``; several if they share an alias."""
+    """Returns the services that the host name ``host`` stands for when ``caller`` uses it.
+
+    There are several if they share an alias.
+    """
     names = _NAMES.get((snapshot.services,), lambda: _names(snapshot.services.values()))
     host = host.lower().removeprefix("tasks.")
     on_shared_network = [one for network in caller.networks for one in names.get((network.target, host), ())]

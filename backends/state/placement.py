@@ -20,20 +20,21 @@ from backends.state.wording import listing, plural
 
 
 class Test(Struct, frozen=True):
-    """Result of one test on one node. ``passed`` is ``None`` if the known state is not enough to decide."""
+    """Result of one scheduler check, such as a constraint, on one node. ``passed`` is ``None`` if undecidable."""
 
     __test__ = False  # keeps pytest from collecting it
 
     name: str
-    """Column head: ``up``, ``availability``, a constraint, ``platform``, ``cpu``, ``memory``, a generic resource's
-    kind, ``ports``, ``addresses``, ``plugins``, ``per node``, ``volumes``."""
+    """Column heading: ``up``, ``availability``, a constraint, ``platform``, ``cpu``, ``memory``, a generic resource's
+    kind, ``ports``, ``addresses``, ``plugins``, ``per node`` or ``volumes``.
+    """
     passed: bool | None
     text: str = ""
-    """Reason for a failure (``down``, ``drain``, ``1.1 GiB free``), or what only the swarm can decide."""
+    """Reason for a failure (``down``, ``drain``, ``1.1 GiB free``), or the condition that cannot be checked locally."""
 
 
 class NodeVerdict(Struct, frozen=True):
-    """Results of all tests on one node."""
+    """Whether a node can run a task of a service: the results of all scheduler checks on that node."""
 
     node: Node
     tests: tuple[Test, ...]
@@ -44,7 +45,7 @@ class NodeVerdict(Struct, frozen=True):
 
     @property
     def reasons(self) -> tuple[str, ...]:
-        """Reasons of the failed tests: ``down``, ``no label disk=ssd``."""
+        """Reasons why the node cannot run the task, such as ``down`` or ``no label disk=ssd``."""
         return tuple(t.text for t in self.tests if t.passed is False)
 
 
@@ -56,11 +57,11 @@ class Remedy(Struct, frozen=True):
 
 
 class Placement(Struct, frozen=True):
-    """Result of the tests for one service on all nodes."""
+    """Which nodes can run a task of a service, and why the others cannot."""
 
     service: Service
     summary: str
-    """For example ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
+    """One-line explanation, such as ``6 nodes lack label disk=ssd; worker-5 has it and is down``."""
     nodes: tuple[NodeVerdict, ...]
     swarm_message: str = ""
     """The swarm's message for the pending task."""
@@ -68,25 +69,29 @@ class Placement(Struct, frozen=True):
 
     @property
     def fitting(self) -> tuple[Node, ...]:
-        """Nodes that pass every test."""
+        """Nodes that can run the task."""
         return tuple(v.node for v in self.nodes if v.fits)
 
     @property
     def unknown(self) -> str:
-        """Cluster volumes needed by the nodes that would fit, where only the swarm knows whether they are available
-        there; else empty."""
+        """Text naming the service's cluster volumes, whose availability on a node only the swarm can determine.
+
+        Empty unless these volumes are an open question on every node that could otherwise run the task.
+        """
         open_ = [tuple(t.text for t in v.tests if t.passed is None and t.text) for v in self.nodes if v.fits]
         return "" if () in open_ else listing(sorted({text for texts in open_ for text in texts}))
 
     @property
     def columns(self) -> tuple[str, ...]:
-        """Names of the tests, in the order of each verdict."""
+        """Names of the scheduler checks, in the same order as in each ``NodeVerdict``."""
         return tuple(t.name for t in self.nodes[0].tests) if self.nodes else ()
 
 
 def placement(service: Service, snapshot: Snapshot, swarm_message: str = "") -> Placement:
-    """Tests each node of the swarm for one more task of ``service``. Resources and host ports are unknown unless all
-    tasks are listed."""
+    """Checks on which nodes the scheduler could place one more task of ``service``.
+
+    Free resources and host ports can be checked only if all tasks have been fetched.
+    """
     index = relations(snapshot)
     constraints = [c for c in map(parse_constraint, service.constraints) if c is not None]
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.role, n.name))
@@ -143,24 +148,23 @@ def _tests(
     if service.max_per_node and service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         held = sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t))
         passed = held < service.max_per_node
-        tests.append(Test("per node", passed, "" if passed else f"has {held} of {service.max_per_node}"))
+        tests.append(Test("per node", passed, "" if passed else f"has {held} (max {service.max_per_node})"))
     return tests
 
 
 def matches(service: Service, node: Node | None) -> bool:
-    """Whether a node meets the constraints of a service."""
+    """Returns whether a node meets a service's placement constraints."""
     constraints = filter(None, map(parse_constraint, service.constraints))
     return node is not None and all(satisfies(node, constraint) for constraint in constraints)
 
 
 def is_replica(task: Task) -> bool:
-    """Returns whether a task counts as a replica on its node: present, and not being stopped."""
+    """Returns whether a task counts towards ``--replicas-max-per-node``: it is assigned and not being stopped."""
     return task.holds_resources and task.desired_state not in ENDED - {"complete"}
 
 
 def reserved(node: Node, index: Relations, count: Callable[[Resources], int]) -> int:
-    """Sums what the tasks on a node have reserved of a resource; a task that is being stopped keeps it until it has
-    ended."""
+    """Returns the total amount of one resource reserved by a node's tasks, including tasks that are still stopping."""
     services = index.snapshot.services
     amount = 0
     for task in index.tasks_on(node.id):
@@ -172,7 +176,7 @@ def reserved(node: Node, index: Relations, count: Callable[[Resources], int]) ->
 
 
 def generic_of(kind: str) -> Callable[[Resources], int]:
-    """Returns a function that reads how much of a generic resource is reserved."""
+    """Returns a function that extracts the reserved amount of a generic resource from ``Resources``."""
     return lambda resources: dict(resources.reserve_generic).get(kind, 0)
 
 
@@ -224,7 +228,7 @@ def _addresses(service: Service, index: Relations) -> list[Test]:
 
 
 def _drivers(service: Service, index: Relations) -> set[tuple[str, str]]:
-    """Returns (type, name) of the plugins that a node must have."""
+    """Returns (type, name) of the network, volume and log plugins that a node needs to run the service."""
     required = {("network", n.driver) for n in index.networks_of(service) if n.driver and not n.ingress}
     required |= {("volume", m.driver) for m in service.mounts if m.type == "volume" and m.driver not in ("", "local")}
     if service.log_driver and service.log_driver != "none":
@@ -247,8 +251,11 @@ def _plugins(node: Node, required: set[tuple[str, str]]) -> list[Test]:
 
 
 def _cluster_volumes(service: Service, swarm_message: str) -> list[Test]:
-    """Returns the test for cluster volumes. Their plugin and other users decide where they are available: only the
-    Swarm knows."""
+    """Returns the placement check for a service's CSI cluster volumes; empty if it has none.
+
+    Their availability depends on their plugin and on other tasks that use them, so the check fails only if the swarm's
+    own message mentions them, and is otherwise undecided.
+    """
     names = [m.source for m in service.mounts if m.type == "cluster"]
     if not names:
         return []
@@ -262,7 +269,7 @@ def _summary(verdicts: Sequence[NodeVerdict], constraints: Sequence[Constraint])
     fitting = [v for v in verdicts if v.fits]
     if fitting:
         sure = any(all(t.passed is not None or not t.text for t in v.tests) for v in fitting)
-        return f"{plural(len(fitting), 'node')} of {len(verdicts)} would take it{'' if sure else ' but for that'}"
+        return f"{plural(len(fitting), 'node')} of {len(verdicts)} could run it{'' if sure else ' (unverified)'}"
     permanent = {c.text for c in constraints} | {"platform", "plugins"}
     parts: list[str] = []
     eligible: list[NodeVerdict] = []
@@ -281,12 +288,12 @@ def _summary(verdicts: Sequence[NodeVerdict], constraints: Sequence[Constraint])
         prefix = f"{subject} and " if subject and groups else ""
         parts.append(f"{v.node.name} {prefix}{listing([_reason(t) for t in v.tests if t.passed is False])}")
     if len(eligible) > 3:
-        parts.append(f"{len(eligible) - 3} more match and cannot take it now")
+        parts.append(f"{len(eligible) - 3} more match but cannot run it now")
     return "; ".join(parts)
 
 
 def _reason(test: Test) -> str:
-    """Phrases a failed test as a predicate: ``is down``, ``has no free address in net``."""
+    """Turns a failed placement check into text that follows a node's name, such as ``is down``."""
     verb = "is" if test.name in ("up", "availability") else "has"
     text = test.text.removeprefix("has ")
     return f"{verb} {text}"
@@ -298,7 +305,7 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
     for t in tests:
         c = by_text.get(t.name)
         if c is None:
-            phrases.append(("is" if singular else "are") + f" unfit: {t.text}")
+            phrases.append(("is" if singular else "are") + f" unsuitable: {t.text.removeprefix('is ')}")
         elif c.equal:
             phrases.append(f"{'lacks' if singular else 'lack'} {c.subject}")
         else:
@@ -307,12 +314,15 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
 
 
 def _constraint_phrase(constraints: Sequence[Constraint]) -> str:
-    """Returns the phrase for a node that meets the constraints: ``has it``, ``meets them``."""
+    """Returns the words that say a node meets the placement constraints, for the summary of a pending service.
+
+    An example is ``has it`` in ``6 nodes lack label disk=ssd; worker-5 has it and is down``.
+    """
     if not constraints:
         return ""
     if len(constraints) == 1:
-        return "has it" if constraints[0].equal else "has it not"
-    return "meets them"
+        return "has it" if constraints[0].equal else "does not have it"
+    return "matches"
 
 
 def _remedies(
@@ -327,7 +337,7 @@ def _remedies(
             remedies.append(Remedy(f"bring {v.node.name} back"))
         elif [t.name for t in failed] == ["availability"]:
             command = command_line("docker node update --availability active", v.node.name)
-            remedies.append(Remedy(f"let {v.node.name} take tasks again", command))
+            remedies.append(Remedy(f"activate {v.node.name}", command))
     for c in constraints:
         others = [
             v.node
@@ -340,37 +350,37 @@ def _remedies(
             remedies.append(Remedy("label another node", command))
         if others:
             command = command_line("docker service update --constraint-rm", c.text, service.name)
-            remedies.append(Remedy("drop the constraint", command))
+            remedies.append(Remedy("remove the constraint", command))
     return tuple(remedies[:6])
 
 
 class Limit(Struct, frozen=True):
     """Resource or rule that limits the number of tasks."""
 
-    what: str
-    """``memory``, ``cpu``, a kind of generic resource, ``addresses``, ``per node``, ``ports``."""
+    name: str
+    """Name of the limit: ``memory``, ``cpu``, a generic resource, ``addresses``, ``per node`` or ``ports``."""
     more: int | None
-    """Number of additional tasks that it allows; ``None`` if unknown."""
+    """Number of additional tasks that this limit allows; ``None`` if unknown."""
     text: str = ""
     """Free amount: ``244 free``, ``12.1 GiB free``, ``none reserved``."""
     by_node: tuple[int, ...] = ()
-    """``more`` for each node, where the limit applies per node and is known."""
+    """Number of additional tasks allowed on each node; empty unless the limit is per node and known."""
 
 
 class Capacity(Struct, frozen=True):
-    """Capacity for more tasks of one service."""
+    """How many more tasks of a service the swarm has room for, and what limits that number."""
 
     nodes: tuple[Node, ...]
     """Nodes that could run one more task now."""
-    of: int
-    """Number of nodes."""
+    node_count: int
+    """Total number of nodes in the swarm."""
     limits: tuple[Limit, ...] = ()
     why: str = ""
-    """The placement summary, if no node could run one."""
+    """Why no node can run another task; empty if one can."""
 
     @property
     def more(self) -> int | None:
-        """Number of further tasks that fit; ``None`` where nothing limits them."""
+        """Number of additional tasks that fit; ``None`` if unlimited."""
         if not self.nodes:
             return 0
         totals = [limit.more for limit in self.limits if limit.more is not None]
@@ -380,14 +390,16 @@ class Capacity(Struct, frozen=True):
 
     @property
     def tightest(self) -> Limit | None:
-        """Limit that is reached first; ``None`` where none is known."""
+        """The limit that is reached first; ``None`` if none is known."""
         known = [limit for limit in self.limits if limit.more is not None]
         return min(known, key=lambda limit: limit.more or 0, default=None)
 
 
 def capacity(service: Service, snapshot: Snapshot) -> Capacity:
-    """Computes how many more tasks of ``service`` fit. Reservations of other tasks are known only where all tasks are
-    listed."""
+    """Computes how many more tasks of ``service`` the swarm has room for.
+
+    CPU and memory limits are known only if all tasks have been fetched.
+    """
     index = relations(snapshot)
     result = placement(service, snapshot)
     nodes = result.fitting
@@ -422,11 +434,11 @@ def _limits(service: Service, nodes: tuple[Node, ...], index: Relations) -> Iter
         yield per_node("per node", [max(0, max_per_node - count) for count in held], f"at most {max_per_node}")
     if any(port.mode == "host" and port.published for port in service.ports):
         occupied = {t.node_id for t in index.tasks_of(service.id) if t.holds_resources}
-        yield per_node("ports", [int(node.id not in occupied) for node in nodes], "one a node")
+        yield per_node("ports", [int(node.id not in occupied) for node in nodes], "one per node")
 
 
 def _free_addresses(service: Service, index: Relations) -> Iterator[Limit]:
-    """Yields the address limit of the network with the fewest free addresses."""
+    """Yields the limit that free IP addresses put on a service's tasks, from its fullest overlay network."""
     free: list[tuple[int, str]] = []
     for network in index.networks_of(service):
         use = index.addresses(network) if network.is_swarm and network.driver == "overlay" else None

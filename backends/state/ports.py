@@ -1,4 +1,4 @@
-"""Published ports: who publishes which port where, and conflicts among them."""
+"""Ports published by services and containers, and conflicts between them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ class PublishedAt(Struct, frozen=True):
     """Published port of a service or a container."""
 
     port: int
-    """Published port number."""
     protocol: str
     target: int
     """Port inside the container."""
@@ -27,10 +26,10 @@ class PublishedAt(Struct, frozen=True):
     name: str = ""
     """Name of the service or container."""
     node_ids: tuple[str, ...] = ()
-    """Nodes that listen on it; empty means every node for ``ingress``, and none known otherwise."""
+    """Nodes that listen on the port. Empty means every node in ``ingress`` mode, and no known node otherwise."""
     host_ip: str = ""
     conflict: str = ""
-    """Describes what else uses the port; empty without a conflict."""
+    """Description of the conflicting use of this port; empty if there is none."""
 
 
 def published(
@@ -91,10 +90,10 @@ def _with_conflicts(ports: list[PublishedAt], nodes: Mapping[str, Node]) -> tupl
 
 
 def _clash(port: PublishedAt, other: PublishedAt) -> bool:
-    """Returns whether both use the port on the same node.
+    """Returns whether two published ports conflict on a node.
 
-    Two host-mode services clash even before their tasks run: the scheduler keeps the second pending while the nodes are
-    taken.
+    Two host-mode services conflict even before their tasks run: the scheduler keeps the second service's tasks pending
+    while the port is in use on the nodes.
     """
     if port.service_id and port.service_id == other.service_id:
         return False
@@ -117,4 +116,4 @@ def _claim(p: PublishedAt, nodes: Mapping[str, Node]) -> str:
         return f"{p.name} publishes it on every node"
     names = [nodes[i].name if i in nodes else i[:12] for i in p.node_ids if i]
     where = f" on {names[0]}" if len(names) == 1 else f" on {len(names)} nodes" if names else ""
-    return f"{p.name} takes it{where}"
+    return f"{p.name} uses it{where}"

@@ -1,4 +1,4 @@
-"""Compose projects of an engine without a swarm, made from the labels of its containers."""
+"""Compose projects of a standalone engine, derived from container labels."""
 
 from __future__ import annotations
 
@@ -14,11 +14,14 @@ _LABEL = "com.docker.compose."
 
 
 class Project(Value, frozen=True, kw_only=True):
-    """Containers with the same ``com.docker.compose.project``, except those of ``docker compose run``."""
+    """A Compose project: the containers that share a ``com.docker.compose.project`` label.
+
+    One-off containers from ``docker compose run`` are excluded.
+    """
 
     name: str
     containers: tuple[Container, ...]
-    """In dependency order."""
+    """The project's containers, each after those that it depends on."""
 
     @property
     def key(self) -> Key:
@@ -30,31 +33,31 @@ class Project(Value, frozen=True, kw_only=True):
 
     @property
     def services(self) -> tuple[str, ...]:
-        """Names of its services, sorted."""
+        """Names of the project's Compose services, sorted."""
         return tuple(sorted({service_of(one) for one in self.containers}))
 
     @property
     def files(self) -> str:
-        """Paths of its compose files on the machine where it was started, separated by commas."""
+        """Comma-separated paths of the project's Compose files, on the machine where it was started."""
         return next((text for one in self.containers if (text := one.labels.get(f"{_LABEL}project.config_files"))), "")
 
     @property
     def command(self) -> str:
-        """The ``docker …`` line that lists its containers."""
+        """The docker command that lists the project's containers."""
         return quoting.join(["docker", "ps", "--all", "--filter", f"label={_LABEL}project={self.name}"])
 
 
 _PROJECTS: Memo[Mapping[str, Project]] = Memo()
 
 
-def is_plain(snapshot: Snapshot) -> bool:
-    """Returns whether the engine has responded and is not in a swarm."""
+def is_standalone(snapshot: Snapshot) -> bool:
+    """Returns whether the engine is known to be standalone, i.e. not in a swarm."""
     return snapshot.engine is not None and not snapshot.in_swarm
 
 
 def projects(snapshot: Snapshot) -> Mapping[str, Project]:
-    """Returns the projects of a plain engine by name; none in a swarm."""
-    if not is_plain(snapshot):
+    """Returns the Compose projects of a standalone engine by name; empty in a swarm."""
+    if not is_standalone(snapshot):
         return MappingProxyType({})
     return _PROJECTS.get((snapshot.containers,), lambda: _grouped(snapshot.containers.values()))
 
@@ -73,7 +76,7 @@ def _grouped(containers: Iterable[Container]) -> Mapping[str, Project]:
 
 
 def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:
-    """Sorts containers by name, each after those of the services it depends on."""
+    """Sorts containers in dependency order, and otherwise by name."""
     named = sorted(containers, key=lambda one: (one.name, one.id))
     graph: TopologicalSorter[str] = TopologicalSorter()
     for container in named:

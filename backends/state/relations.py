@@ -19,7 +19,7 @@ FEW_NETWORKS = 50
 
 
 class ReachableService(Struct, frozen=True):
-    """Service that another one can talk to, and the networks that they share."""
+    """A service that another service can reach, and the networks that they share."""
 
     service: Service
     networks: tuple[Network, ...]
@@ -36,9 +36,10 @@ class Users(Struct, frozen=True):
 
 
 class Relations:
-    """Indices of one snapshot; get one with ``relations(snapshot)``.
+    """Indexed lookups between a snapshot's objects, such as a service's tasks. Get it with ``relations(snapshot)``.
 
-    Results are tuples of the snapshot's own objects, and stay identical while none of their members changes.
+    Results are tuples of the snapshot's own objects. The same tuple object is returned until one of its members
+    changes.
     """
 
     def __init__(self, snapshot: Snapshot) -> None:
@@ -48,8 +49,8 @@ class Relations:
     def node_names(self) -> Mapping[str, str]:
         """Unique node names by ID.
 
-        Cloned machines share a name, as do a rejoined node and its old entry. The short ID is then appended, except for
-        the only node of that name that is ready.
+        Cloned machines share a name, as do a rejoined node and its old entry. Duplicate names get the short ID
+        appended. If exactly one of those nodes is ready, it keeps the plain name.
         """
         nodes = self.snapshot.nodes.values()
         count, ready = Counter(one.name for one in nodes), Counter(one.name for one in nodes if one.state == "ready")
@@ -59,25 +60,25 @@ class Relations:
     # -- tasks ------------------------------------------------------------------------------------------
 
     def tasks_of(self, service_id: str) -> tuple[Task, ...]:
-        """Returns the tasks of a service by slot (global ones by node), the newest of each first."""
+        """Returns a service's tasks, sorted by slot (by node for global services) and then newest first."""
         return _TASKS_BY_SERVICE.of(self.snapshot.tasks, service_id)
 
     def tasks_on(self, node_id: str) -> tuple[Task, ...]:
-        """Returns the tasks of a node by service and slot, past ones included."""
+        """Returns a node's tasks, including ended ones, sorted by service and slot."""
         return _TASKS_BY_NODE.of(self.snapshot.tasks, node_id)
 
     def tasks_in(self, network_id: str) -> tuple[Task, ...]:
-        """Returns the tasks attached to a network, past ones included."""
+        """Returns the tasks attached to a network, including ended ones."""
         return _TASKS_BY_NETWORK.of(self.snapshot.tasks, network_id)
 
     def task_of(self, container: Container) -> Task | None:
-        """Returns the task that a container runs for, where it is listed."""
+        """Returns the task that owns a container, if that task is in the snapshot."""
         return self.snapshot.tasks.get(container.task_id)
 
     def task_name(self, task: Task) -> str:
-        """Returns the name as the docker CLI shows it: ``service.slot``, or ``service.node`` for global services.
+        """Returns a task's name as the docker CLI shows it: ``service.slot``, or ``service.node`` for global services.
 
-        A network attachment task gets the name of its container.
+        The task that attaches a standalone container to an overlay network gets the name of that container.
         """
         if not task.service_id:
             container = self.snapshot.containers.get(task.container_id)
@@ -90,7 +91,7 @@ class Relations:
         return f"{name}.{node.name if node else task.node_id[:12] or task.id[:12]}"
 
     def short_name(self, name: str, task_id: str) -> str:
-        """Returns ``service.slot`` for the name of a task's container, which ends with the ID of the task."""
+        """Shortens the name of a task's container, which ends with the task ID, to ``service.slot``."""
         short, dot, last = name.rpartition(".")
         if not (task_id and dot and last == task_id):
             return name
@@ -101,15 +102,15 @@ class Relations:
     # -- containers -------------------------------------------------------------------------------------
 
     def containers_of(self, service_id: str) -> tuple[Container, ...]:
-        """Returns the containers of a service on the nodes that were queried, by name."""
+        """Returns a service's containers on the nodes whose engine is connected, sorted by name."""
         return _OF_SERVICE.of(self.snapshot.containers, service_id) if service_id else ()
 
     def containers_on(self, node_id: str) -> tuple[Container, ...]:
-        """Returns the containers of a node, by name."""
+        """Returns a node's containers, sorted by name."""
         return _ON_NODE.of(self.snapshot.containers, node_id)
 
     def containers_in(self, network: Network) -> tuple[Container, ...]:
-        """Returns the containers attached to a network, by name."""
+        """Returns the containers attached to a network, sorted by name."""
         source = self.snapshot.containers
         members = _IN_NETWORK.of(source, network.id)
         # A container that never started has the names of its networks only.
@@ -120,11 +121,11 @@ class Relations:
         return members
 
     def containers_of_stack(self, stack: str) -> tuple[Container, ...]:
-        """Returns the containers with a stack's label, by name."""
+        """Returns the containers with a stack's label, sorted by name."""
         return _OF_STACK.of(self.snapshot.containers, stack) if stack else ()
 
     def container_of(self, task: Task) -> Container | None:
-        """Returns the container of a task, if its node was queried."""
+        """Returns a task's container; ``None`` if it is unknown, for example because its node is not connected."""
         if task.container_id in self.snapshot.containers:
             return self.snapshot.containers[task.container_id]
         containers = _OF_TASK.of(self.snapshot.containers, task.id)
@@ -133,7 +134,7 @@ class Relations:
     # -- networks ---------------------------------------------------------------------------------------
 
     def network(self, target: str) -> Network | None:
-        """Finds a network by ID, or by name as old stack specs write it (Swarm networks first)."""
+        """Finds a network by ID, or by name as used in old stack specs. Swarm networks take precedence."""
         networks = self.snapshot.networks
         if target in networks:
             return networks[target]
@@ -141,7 +142,7 @@ class Relations:
         return next((n for n in named if n.is_swarm), named[0] if named else None)
 
     def networks_of(self, service: Service) -> tuple[Network, ...]:
-        """Returns the networks of a service by name, ``ingress`` included where it publishes through it."""
+        """Returns a service's networks, sorted by name, including ``ingress`` if it uses the routing mesh."""
         networks: dict[str, Network] = {}
         for target in (*(n.target for n in service.networks), *(v.network_id for v in service.virtual_ips)):
             network = self.network(target)
@@ -150,7 +151,7 @@ class Relations:
         return tuple(sorted(networks.values(), key=lambda n: n.name))
 
     def services_on(self, network: Network) -> tuple[Service, ...]:
-        """Returns the services attached to a network, by name."""
+        """Returns the services attached to a network, sorted by name."""
         source = self.snapshot.services
         members = _SERVICES.of(source, f"network:{network.id}")
         named = _SERVICES.of(source, f"network:{network.name}")
@@ -166,8 +167,10 @@ class Relations:
         return None
 
     def reaches(self, service: Service) -> tuple[ReachableService, ...]:
-        """Returns the services that share a network with this one, by name. ``ingress`` does not count: it carries only
-        traffic from outside."""
+        """Returns the services that share a network with ``service``, sorted by name.
+
+        ``ingress`` does not count, because it carries only external traffic.
+        """
         shared: dict[str, list[Network]] = {}
         others: dict[str, Service] = {}
         for network in self.networks_of(service):
@@ -180,7 +183,7 @@ class Relations:
         return tuple(ReachableService(s, tuple(shared[s.id])) for s in sorted(others.values(), key=_by_name))
 
     def addresses(self, network: Network) -> AddressUse:
-        """Computes the address use of a network, see ``AddressUse``."""
+        """Returns a network's IP address usage."""
         services = self.services_on(network)
         tasks: tuple[Task, ...] | None = self.tasks_in(network.id)
         if Kind.TASK not in self.snapshot.listed and any(s.id not in self.snapshot.tasks_of for s in services):
@@ -197,10 +200,10 @@ class Relations:
 
     @property
     def fullness(self) -> Mapping[str, float]:
-        """Estimated fraction of addresses in use, by ID of each network with an IPv4 subnet.
+        """Estimated fraction of addresses in use for each network with an IPv4 subnet, by network ID.
 
-        It shows for which of a thousand networks ``addresses`` is worth computing. On a worker it omits the containers
-        of tasks.
+        A cheap way to select the networks for which ``addresses`` is worth computing. On a worker, task containers are
+        not counted.
         """
         s = self.snapshot
 
@@ -230,7 +233,7 @@ class Relations:
 
     @property
     def ports(self) -> tuple[PublishedAt, ...]:
-        """All published ports, by number, with their conflicts."""
+        """All published ports with their conflicts, sorted by number."""
         s = self.snapshot
         standalone = _PUBLISHING.of(s.containers, "")
 
@@ -246,8 +249,10 @@ class Relations:
         return tuple(p for p in self.ports if key.id in (p.service_id, p.container_id))
 
     def users(self, key: Key) -> Users:
-        """Returns the users of a network, volume, image, config or secret; none for other kinds. A stopped container
-        counts: it holds its volume and image all the same."""
+        """Returns the objects that use a network, volume, image, config or secret; empty for other kinds.
+
+        Stopped containers count, because they still reference their volumes and image.
+        """
         s = self.snapshot
         if key.kind is Kind.NETWORK and key.id in s.networks:
             network = s.networks[key.id]
@@ -268,12 +273,12 @@ class Relations:
         return Users()
 
     def services_of_stack(self, stack: str) -> tuple[Service, ...]:
-        """Returns the services of a stack, by name."""
+        """Returns a stack's services, sorted by name."""
         return _SERVICES.of(self.snapshot.services, f"stack:{stack}") if stack else ()
 
 
 def relations(snapshot: Snapshot) -> Relations:
-    """Returns the indices of a snapshot; cheap enough for every frame."""
+    """Returns the indexed lookups for a snapshot, such as tasks by service. Cheap enough for every frame."""
     # Called once per row: nothing slower than this identity test.
     cached = _RELATIONS[0]
     if cached.snapshot is not snapshot:

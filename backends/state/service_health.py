@@ -1,4 +1,4 @@
-"""Health of a service: its state word, its replicas, and the reason."""
+"""Health of a service: its state label, its replicas, and the reason for its state."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from backends.model import Mode, Node, Service, Task
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.severity import Severity, severity
-from backends.state.wording import duration, listing, plural, short_image, times
+from backends.state.wording import count_of, duration, listing, plural, short_image, times
 
 #: Window in seconds: a service is failing when fewer tasks run than wanted and one failed within it.
 FAILURE_WINDOW = 600.0
@@ -31,42 +31,47 @@ EXIT_LOOP_FIX = (
 
 
 class SlotHealth(Struct, frozen=True):
-    """Replica: a slot, or a node of a global service."""
+    """Health of one replica, i.e. one slot of a replicated service or one node of a global service."""
 
     slot: int
-    """0 for global services."""
+    """Replica number; 0 for global services."""
     node_id: str
     word: str
     current: Task | None
-    """Task that should run, else the newest."""
+    """The task that should be running, or else the newest task."""
     past: tuple[Task, ...] = ()
     """Older tasks of the replica, newest first."""
     failures: int = 0
-    """Failures within the window."""
+    """Number of failures within the last ten minutes."""
 
 
 class ServiceHealth(Struct, frozen=True):
     """The state of a service."""
 
     word: str
-    """``failing pending degraded updating starting healthy stopped``; ``running complete`` if its tasks end."""
+    """``failing``, ``pending``, ``degraded``, ``updating``, ``starting``, ``healthy`` or ``stopped``.
+
+    Services whose tasks run to completion may also be ``running`` or ``complete``.
+    """
     running: int
     wanted: int
     reason: str = ""
-    """For example ``1 of 4 replicas runs; slots 2, 3 and 4 have failed 17 times in 10 min``."""
+    """Explanation, such as ``1 of 4 replicas runs; slots 2, 3 and 4 have failed 17 times in 10 min``."""
     error: str = ""
     """Full error of the newest failure, or the reason why a task is pending."""
     failures: int = 0
-    """Tasks that failed within ten minutes."""
+    """Number of tasks that failed within the last ten minutes."""
     at_least: bool = False
-    """True if the engine may have dropped older failures (it keeps five tasks a slot)."""
+    """True if ``failures`` is only a lower bound, because the engine keeps just five tasks per slot."""
     updated: int = 0
-    """Running tasks with the image of the spec; only during a rollout."""
+    """Number of running tasks with the spec's image; set only during a rollout."""
     since: float | None = None
-    """Start of this state; of ``starting`` the last change of any task."""
+    """Time at which this state began. For ``starting``, the time of the latest task state change."""
     slots: tuple[SlotHealth, ...] = ()
     until: float | None = None
-    """Time at which the health may change although nothing happens (a failure leaves the window)."""
+    """Time at which this result must be recomputed even without new input, e.g. when a failure becomes too old to
+    count.
+    """
 
     @property
     def severity(self) -> Severity:
@@ -74,14 +79,14 @@ class ServiceHealth(Struct, frozen=True):
 
     @property
     def replicas(self) -> str:
-        """``3/4``."""
+        """Running and desired replicas, e.g. ``3/4``."""
         return f"{self.running}/{self.wanted}"
 
 
 def task_word(task: Task, node: Node | None = None) -> str:
-    """Returns a task's state as the lists show it.
+    """Returns the simplified state that tables show for a task, such as ``running``, ``starting`` or ``failed``.
 
-    ``node`` is the task's node: while it is down, the last reported state may be outdated.
+    ``node`` is the task's node. While it is down, the last reported state may be outdated, so ``unknown`` is returned.
     """
     if task.is_over:
         return {
@@ -109,8 +114,10 @@ def _failed_at(task: Task) -> float:
 
 
 def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tuple[SlotHealth, ...]:
-    """Groups the tasks of one service by replica. Slots that were scaled down are left out, unless they failed just now
-    or there are no others."""
+    """Groups the tasks of one service by replica.
+
+    Scaled-down slots are omitted, unless they failed recently or there are no other slots.
+    """
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
         groups.setdefault((t.slot, "") if t.slot else (0, t.node_id), []).append(t)
@@ -135,10 +142,11 @@ def service_health(
     *,
     counts_newer: bool = False,
 ) -> ServiceHealth:
-    """Evaluates a service from its tasks or, if they are not listed (``None``), from the engine's counts.
+    """Determines a service's health from its tasks or, if ``tasks`` is ``None``, from the engine's replica counts.
 
-    ``counts_newer`` means that the counts were read after the tasks. They then decide how many are running, except that
-    the engine also counts tasks last reported by a node that is down. ``now`` is in seconds since the epoch.
+    ``counts_newer`` means that the counts were fetched after the tasks. The counts then determine the number of running
+    tasks, with one caveat: the engine also counts tasks last reported by a node that is down. ``now`` is in seconds
+    since the epoch.
     """
     slots = slots_of(tasks, nodes, now) if tasks is not None else ()
     running = service.running
@@ -174,10 +182,10 @@ def service_health(
         return _job(base, service, tasks, waiting)
     if wanted == 0:
         if service.mode is Mode.GLOBAL:
-            return replace(base, word="pending", reason="no node takes its tasks")
+            return replace(base, word="pending", reason="no node can run its tasks")
         stopped = "scaled to 0" if not running else f"scaled to 0, {running} still running"
         return replace(base, word="stopped", reason=stopped)
-    count = f"{running} of {wanted} replicas"
+    count = count_of(running, wanted, "replicas")
     if running < wanted and (done := len(completed_tasks(service, tasks or (), nodes))) and running + done >= wanted:
         return _one_shot(base, service, done)
     # If older failures were dropped, the oldest remaining one is not the first, and changes with each new failure.
@@ -197,13 +205,13 @@ def service_health(
     if service.update and rollout in ("updating", "rollback_started") and not finished:
         return _rollout(base, service, tasks, now)
     if service.update and rollout in ("paused", "rollback_paused"):
-        what = "rollback" if rollout == "rollback_paused" else "update"
+        operation = "rollback" if rollout == "rollback_paused" else "update"
         update_message = service.update.message
-        reason = f"{count}; its {what} is paused: {update_message or 'the engine gives no reason'}"
+        reason = f"{count}; its {operation} is paused: {update_message or 'the engine gives no reason'}"
         since = service.update.started
         return replace(base, word="degraded", reason=reason, since=since, error=error or update_message)
     if running < wanted:
-        reason = count if tasks is not None else f"{count}; its tasks are not read yet"
+        reason = count if tasks is not None else f"{count}; its tasks are not loaded yet"
         changed = max((t.since or t.created or 0.0 for t in tasks or ()), default=None)
         return replace(base, word="starting", reason=reason, since=changed)
     settles = _recovery_time(slots, failed, now)
@@ -213,26 +221,30 @@ def service_health(
         )
         until = settles if until is None else min(settles, until)
         return replace(base, word="failing", reason=reason, since=first, until=until)
-    return replace(base, reason=count if running == wanted else f"{running} run, {wanted} wanted")
+    return replace(base, reason=count if running == wanted else f"{running} running, {wanted} desired")
 
 
 class ExitLoop(Struct, frozen=True):
-    """Replicas whose tasks exit with 0 soon after each start. Swarm restarts them for ever, and reports no error."""
+    """Replicas whose tasks exit with 0 soon after each start. Swarm restarts them forever and reports no error."""
 
     reason: str
     until: float
-    """Time at which the current tasks have outlived the loop."""
+    """Time after which the current tasks, if still running, no longer count as looping."""
 
 
 def restarts_immediately(service: Service) -> bool:
-    """Returns whether a service's tasks are meant to stay up: one that exits with 0 is replaced without delay."""
+    """Returns whether a task that exits with 0 is replaced without delay, i.e. the service is long-running."""
     return not service.is_job and service.restart.condition == "any" and service.restart.delay < SCHEDULE_DELAY
 
 
 def exit_loop(
     service: Service, slots: Sequence[SlotHealth], nodes: Mapping[str, Node], now: float, short: float = SHORT_RUN
 ) -> ExitLoop | None:
-    """Finds replicas whose last tasks all exited with 0 within ``short`` seconds, since the last rollout began."""
+    """Detects a restart loop in which a service's tasks keep exiting with 0; returns ``None`` if there is none.
+
+    A replica is looping if each of its last few tasks exited within ``short`` seconds. Tasks from before the last
+    rollout are ignored.
+    """
     if not restarts_immediately(service):
         return None
     # Swarm creates the successor when a task ends, and starts it after the delay. Both times are the manager's.
@@ -258,10 +270,10 @@ def exit_loop(
 
 
 def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> bool:
-    """Returns whether a rollback has no task left to replace, yet Swarm may never mark it as completed.
+    """Returns whether a service is stuck in ``rollback_started`` although no tasks are left to replace.
 
-    Only swarmkit's updater does that. It never runs for a job, and for a global service only if a task remains on an
-    active node; a node that became active later does not start it.
+    Only swarmkit's updater marks a rollback as completed. The updater never runs for a job. For a global service, it
+    runs only if a task remains on an active node; a node that becomes active later does not trigger it.
     """
     update = service.update
     if update is None or update.state != "rollback_started" or service.mode is Mode.REPLICATED:
@@ -272,7 +284,9 @@ def rollback_left_open(service: Service, tasks: Sequence[Task], nodes: Mapping[s
 
 
 def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
-    """IDs of tasks from before the service's last change, whose failures say nothing about its current spec."""
+    """Returns the IDs of tasks from before the service's last change. Their failures are irrelevant to the current
+    spec.
+    """
     if service.update is not None:
         start = service.update.started or 0.0
         return {t.id for s in slots for t in s.past if (t.created or start) < start}
@@ -283,8 +297,10 @@ def _superseded(service: Service, slots: Sequence[SlotHealth]) -> set[str]:
 
 
 def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node]) -> list[Task]:
-    """The newest task of each replica that exited with 0 and is not going to be restarted, or only on a schedule. Not
-    for jobs."""
+    """Returns each replica's newest task if it exited with 0 and the swarm will not restart it right away.
+
+    The replica is either finished for good, or waiting out its restart delay. Does not apply to jobs.
+    """
     always = service.restart.condition == "any"
     if restarts_immediately(service) and not service.restart.max_attempts:
         return []
@@ -299,7 +315,7 @@ def completed_tasks(service: Service, tasks: Sequence[Task], nodes: Mapping[str,
 
 
 def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth:
-    """Evaluates a service whose missing replicas have all completed."""
+    """Returns the health of a service that is short of replicas only because they have exited with 0."""
     reason = f"{min(done, base.wanted)} of {base.wanted} completed"
     scheduled = any(slot.current is not None and slot.current.desired_state == "ready" for slot in base.slots)
     if scheduled:
@@ -313,8 +329,9 @@ def _one_shot(base: ServiceHealth, service: Service, done: int) -> ServiceHealth
 
 
 def _recovery_time(slots: Sequence[SlotHealth], failed: Sequence[Task], now: float) -> float | None:
-    """Returns the time at which the last replica that failed repeatedly counts as recovered; ``None`` where none is
-    settling."""
+    """Returns the time at which all repeatedly failing replicas will count as recovered; ``None`` if none is
+    recovering.
+    """
     # Includes tasks that were not running yet when read: newer counts show that they are.
     ids = {t.id for t in failed}
     again = (s.current for s in slots if s.failures > 1 and s.current and any(t.id in ids for t in s.past))
@@ -330,10 +347,11 @@ def _pending(base: ServiceHealth, count: str, waiting: Sequence[Task]) -> Servic
 
 
 def wanted_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[Task] | None) -> int:
-    """Counts the tasks that the swarm should run; ``tasks`` is ``None`` where they are not listed.
+    """Returns the desired number of tasks. ``tasks`` is ``None`` if tasks are not listed.
 
-    For a global service the engine counts the tasks that should run (swarmkit ``ListServiceStatuses``). While one is
-    restarted there is none on its node, so this counts the nodes on which the orchestrator keeps a task.
+    For a global service, the engine counts the tasks that should be running (swarmkit ``ListServiceStatuses``), so its
+    count drops while a task restarts. This function instead counts the nodes on which the orchestrator maintains a
+    task.
     """
     if service.mode in (Mode.REPLICATED, Mode.REPLICATED_JOB):
         return service.replicas if service.replicas is not None else service.desired
@@ -368,7 +386,7 @@ def _describe_failures(
 
 
 def _slots_subject(slots: Sequence[SlotHealth], nodes: Mapping[str, Node]) -> str:
-    """Returns a subject and verb for the slots: ``slots 1 and 2 have``, ``on worker-1 it has``."""
+    """Returns the start of a sentence about failing replicas: ``slots 1 and 2 have``, ``on worker-1 it has``."""
     if not slots:
         return "it has"
     if slots[0].slot:
@@ -385,18 +403,18 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
     # With an unchanged image all tasks are on it, however few were replaced.
     same = service.previous_image in ("", service.image)
     if tasks is None:
-        verb = "rolls back" if back else "restarts" if same else "updates"
+        verb = "rolling back" if back else "restarting" if same else "updating"
         reason = verb if same else f"{verb} to {image}"
         return replace(base, word="updating", reason=reason, since=update.started)
     start = update.started or 0.0
     live = [t for t in tasks if t.state == "running" and _is_desired(t)]
     if same:
         done = sum(1 for t in live if (t.created or 0.0) >= start)
-        what = "rolled back" if back else "restarted"
+        outcome = "rolled back" if back else "restarted"
     else:
         done = sum(1 for t in live if t.image == service.image)
-        what = f"{'back on' if back else 'on'} {image}"
-    parts = [f"{done} of {base.wanted} replicas {what}"]
+        outcome = f"{'back on' if back else 'on'} {image}"
+    parts = [count_of(done, base.wanted, f"replicas {outcome}")]
     config = service.rollback_config if back else service.update_config
     failures = sum(1 for t in tasks if t.failed and _failed_at(t) >= start)
     if config is not None and config.max_failure_ratio:

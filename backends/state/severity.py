@@ -1,4 +1,4 @@
-"""State words and their colour classes, shared by all views."""
+"""State labels and their colour classes, shared by all views."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Literal
 
 Severity = Literal["ok", "chg", "warn", "err", "off"]
 
-#: All state words with their class.
+#: #: The colour class of each state label.
 SEVERITIES: dict[str, Severity] = {
     "running": "ok",
     "healthy": "ok",
@@ -35,10 +35,10 @@ _RANK: dict[str, int] = {"err": 0, "warn": 1, "chg": 2, "ok": 3, "off": 4}
 
 
 def severity(word: str) -> Severity:
-    """Returns the colour class of a state word; ``off`` for unknown words."""
+    """Returns the colour class of a state label; ``off`` for unknown labels."""
     return SEVERITIES.get(word, "off")
 
 
 def rank(word: str) -> int:
-    """Returns the sort order of state words, worst first."""
+    """Returns the sort key of a state label; the worst state sorts first."""
     return _RANK[severity(word)]

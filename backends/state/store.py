@@ -1,4 +1,4 @@
-"""Holds the latest snapshot and the event history; all inputs pass through here."""
+"""Stores the latest snapshot of the cluster and its event history. Every update from an engine is applied here."""
 
 from __future__ import annotations
 
@@ -20,12 +20,14 @@ _ORDER = attrgetter("order")
 
 
 def identity(event: Event) -> int:
-    """Returns a key that is equal for the same event reported by different engines: time, object and action.
+    """Returns a deduplication key that is equal for the same event reported by different engines.
 
-    Markers and derived events have their own source. A hash is used so that the event is not kept alive.
+    The key is based on time, object and action; markers and derived events are distinguished by their source. It is a
+    hash, so that the event is not kept alive.
 
-    Each manager reports swarm objects: additions and changes with the object's own time, but removals with the
-    manager's current time (moby's ``eventTimestamp``). An ID is removed only once, so the time is ignored for removals.
+    Every manager reports events for swarm objects. Creations and updates carry the object's own time, but removals
+    carry the manager's current time (moby's ``eventTimestamp``). An ID is removed only once, so the time is ignored for
+    removals.
     """
     if event.scope == "swarm" and event.action == "remove":
         return hash((event.id, event.type, event.source))
@@ -33,11 +35,12 @@ def identity(event: Event) -> int:
 
 
 class EventRing:
-    """Implements ``backends.api.EventLog``. Keeps the newest ``capacity`` events by time."""
+    """In-memory history of the newest ``capacity`` Docker events, without duplicates. Implements ``api.EventLog``."""
 
     def __init__(self, capacity: int = 5000, memory: int = 2048) -> None:
-        """``memory`` is the minimum number of identities remembered for deduplication; more than an engine replays
-        (256).
+        """``memory`` is the minimum number of event identities kept for deduplication.
+
+        It exceeds the 256 events that an engine replays.
         """
         self._capacity = capacity
         self._total = 0
@@ -47,19 +50,19 @@ class EventRing:
         self._memory = max(capacity, memory)
         self._seen: set[int] = set()
         self._seen_before: set[int] = set()
-        """What ``_seen`` had when it was last full."""
+        """The contents of ``_seen`` when it last reached its capacity."""
         self._unindexed: deque[Event] = deque(maxlen=self._memory)
-        """Events not yet in ``_seen``, which is not consulted as long as each event is newer than all before it."""
+        """Events not yet added to ``_seen``. Indexing is deferred as long as events arrive in order."""
         self._newest = 0.0
         self._last_late = 0
-        """``total`` after the last event that did not arrive in order."""
+        """Value of ``total`` just after the last out-of-order event was added."""
 
     @property
     def total(self) -> int:
         return self._total
 
     def has(self, event: Event) -> bool:
-        """Returns whether this event was already added, as far back as is remembered."""
+        """Returns whether ``event``, or another engine's report of the same event, was added recently."""
         if event.time > self._newest and event.action != "remove":
             return False
         if self._unindexed:
@@ -70,7 +73,7 @@ class EventRing:
         return (key := identity(event)) in self._seen or key in self._seen_before
 
     def add(self, events: Iterable[Event]) -> int:
-        """Adds the events that are new; returns how many."""
+        """Adds events, skipping duplicates; returns the number added."""
         ordered, added = self._ordered, 0
         for event in events:
             if self.has(event):
@@ -96,8 +99,10 @@ class EventRing:
         return self._ordered[-count:] if count > 0 else []
 
     def after(self, total: int) -> Sequence[Event]:
-        """Returns events added since ``total`` was read, oldest first, as far as they are still kept. Late ones may be
-        older than events that were there before."""
+        """Returns the retained events that were added since ``self.total`` had the value ``total``, oldest first.
+
+        An event that arrived late may be older than events that were added before it.
+        """
         count = min(self._total - total, len(self._arrived))
         if count <= 0:
             return []
@@ -111,9 +116,9 @@ _log = logging.getLogger(__name__)
 
 
 class Store:
-    """Current state: folds inputs from any number of engines and notifies listeners of changes.
+    """Holds the cluster's current snapshot, applies updates from the engines to it and notifies listeners.
 
-    Used from one thread.
+    Not thread-safe.
     """
 
     def __init__(self, snapshot: Snapshot = EMPTY, *, capacity: int = 5000) -> None:
@@ -123,7 +128,7 @@ class Store:
         self._listeners: list[Callable[[Changes], None]] = []
 
     def apply(self, inputs: Sequence[Input]) -> FoldResult:
-        """Folds inputs into the snapshot. Leaves out events already reported by this or another engine."""
+        """Applies updates from the engines to the snapshot and notifies listeners. Duplicate events are skipped."""
         new = [self._without_duplicates(i) if isinstance(i, EngineEvents) else i for i in inputs]
         folded = fold(self.snapshot, new)
         added = self.events.add(folded.events)
@@ -134,7 +139,9 @@ class Store:
         return folded
 
     def update_load(self, load: Mapping[str, NodeLoad]) -> None:
-        """Stores new metrics for some nodes. A node with neither metrics nor a problem has left, and is dropped."""
+        """Stores new load metrics, keyed by node ID. An entry with neither metrics nor an error removes the node's
+        entry.
+        """
         merged = {**self.snapshot.load, **load}
         merged = {node_id: node_load for node_id, node_load in merged.items() if node_load.at or node_load.problem}
         self.snapshot = replace(self.snapshot, load=MappingProxyType(merged))
@@ -156,7 +163,7 @@ class Store:
         return batch if len(new) == len(batch.events) else replace(batch, events=new)
 
     def notify(self, changes: Changes) -> None:
-        """Notifies listeners of a change, which may also be outside the snapshot."""
+        """Calls every listener with ``changes``. Also used for changes to state that is kept outside the snapshot."""
         for listener in tuple(self._listeners):
             try:
                 listener(changes)

@@ -31,12 +31,22 @@ def listing(words: Sequence[str], max_items: int = 4) -> str:
 
 
 def plural(count: int, noun: str, many: str = "") -> str:
-    """Returns ``1 node``, ``3 nodes``."""
+    """Formats a count with its noun, e.g. ``1 node`` or ``3 nodes``."""
     return f"{count} {noun if count == 1 else many or noun + 's'}"
 
 
+def count_of(count: int, desired: int, what: str) -> str:
+    """Formats a count against the desired count, e.g. ``1 of 3 running``.
+
+    During a scale-down, the result is ``4 running (3 desired)``; after a scale-down to zero, ``0 running``.
+    """
+    if count > desired:
+        return f"{count:,} {what} ({desired:,} desired)"
+    return f"{count:,} of {desired:,} {what}" if desired else f"0 {what}"
+
+
 def times(count: int) -> str:
-    """Returns ``once``, ``twice``, ``17 times``."""
+    """Formats a count as ``once``, ``twice`` or ``17 times``."""
     return {1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
@@ -46,11 +56,14 @@ def short_image(reference: str) -> str:
 
 
 def image_change(old: str, new: str) -> str:
-    """Returns ``shop/api:2.8.0 → 2.8.1`` where only the tag differs, else both references; names a new digest of the
-    same tag."""
+    """Formats an image change as ``old → new``.
+
+    If only the tag differs, the repository appears once: ``shop/api:2.8.0 → 2.8.1``. If only the digest differs,
+    returns the image followed by ``, new digest``.
+    """
     before, after = short_image(old), short_image(new)
     if before == after:
-        return f"{after}, other digest" if old != new else after
+        return f"{after}, new digest" if old != new else after
     name, colon, tag = after.rpartition(":")
     if colon and "/" not in tag and before.rpartition(":")[0] == name:
         return f"{before} → {tag}"
@@ -76,7 +89,7 @@ def exit_text(code: int) -> str:
 
 
 def size(count: float) -> str:
-    """Returns bytes in binary units: ``0 B``, ``97 MiB``, ``1.5 GiB``."""
+    """Formats a byte count in binary units: ``0 B``, ``97 MiB``, ``1.5 GiB``."""
     value = float(count)
     for unit in ("B", "KiB", "MiB", "GiB", "TiB"):
         if abs(value) < 1023.5 or unit == "TiB":
@@ -87,7 +100,7 @@ def size(count: float) -> str:
 
 
 def duration(seconds: float) -> str:
-    """Returns one unit, rounded down: ``40 s``, ``6 min``, ``3 h``, ``12 d``."""
+    """Formats a duration in a single unit, rounded down: ``40 s``, ``6 min``, ``3 h``, ``12 d``."""
     whole = max(0, int(seconds))
     for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
         if whole >= size:

@@ -1,1 +1,1 @@
-"""Finds out why A cannot reach B by testing every hop from A's own network namespace."""
+"""Diagnoses why a container or node cannot reach a target, by testing each hop from the source's network namespace."""

@@ -1,4 +1,4 @@
-"""Hop "client": compares what the source's processes actually connect to with what they should."""
+"""The "client" hop of a trace: finds faults in the client application, such as a cached address or an HTTP proxy."""
 
 from __future__ import annotations
 
@@ -22,15 +22,19 @@ _NO_HTTP |= frozenset({6380, 8883, 9042, 9092, 11211, 27017, 61616})
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks the client's connections and settings. Its faults count only if the path itself works."""
+    """Checks for faults in the source container itself.
+
+    These are: connecting to an old IP address of the target, holding connections that IPVS has dropped as idle, and
+    proxy variables that divert the request.
+    """
     inside = pair.evidence.view.containers.get(pair.a.id)
     if inside is None:
-        return unknown(CLIENT, "could not be read in its container") if pair.a.id else passed(CLIENT, "a node itself")
+        return unknown(CLIENT, "could not inspect its container") if pair.a.id else passed(CLIENT, "the node itself")
     for fault in _faults(pair):
         return failed(CLIENT, fault)
     connections = [one for one in inside.sockets if one.remote in pair.addresses and one.state == "open"]
     count = sum(one.count for one in connections)
-    return passed(CLIENT, f"{plural(count, 'open connection')} to it" if count else "nothing speaks against it")
+    return passed(CLIENT, f"{plural(count, 'open connection')} to it" if count else "OK")
 
 
 def _faults(pair: Pair) -> Iterator[NetworkFault]:
@@ -51,7 +55,7 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
     }
     service = pair.target.service
     past = (
-        pair.evidence.view.past(service.id) - pair.addresses - _live_addresses(pair)
+        pair.evidence.view.past_task_addresses(service.id) - pair.addresses - _live_addresses(pair)
         if service is not None
         else set[str]()
     )
@@ -59,29 +63,29 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
     old = old or sorted(unresolved & past)
     name = names_of(pair.target)[0]
     if old:
-        process = next((program for (address, _), program in calls.items() if address in old and program), "A program")
+        process = next((program for (address, _), program in calls.items() if address in old and program), "A process")
         yield pair.fault(
             FaultCause.CACHED_ADDRESS,
-            f"{process} in {pair.a.name} still calls {listing(old)}, which {name} has no more.",
+            f"{process} in {pair.a.name} still connects to {listing(old)}, which {name} no longer has.",
             *_restart_command(pair),
             f"{name} → {listing(sorted(usable))} now",
-            "it looked the name up once and kept the answer; the virtual address of a service stays",
+            "it resolved the name once and cached the answer; a service's virtual IP would not change",
         )
     elsewhere = sorted({address for address, _ in calls if address in pair.addresses - usable})
     if elsewhere:
         yield pair.fault(
             FaultCause.OTHER_NETWORK_ADDRESS,
-            f"{pair.a.name} calls {name} at {listing(elsewhere)}, on a network that it is not on.",
+            f"{pair.a.name} connects to {name} at {listing(elsewhere)}, on a network that it is not attached to.",
             *_restart_command(pair),
-            f"on the network that both share it is {listing(sorted(usable))}",
-            "tell the client the network to use, or the name alone",
+            f"on the shared network it is {listing(sorted(usable))}",
+            "configure the client with the right network, or with just the name",
         )
     yield from _idle(pair)
     yield from _proxy(pair, name)
 
 
 def _restart_command(pair: Pair) -> tuple[str, str]:
-    """Returns the command that restarts the client, and where to run it."""
+    """Returns the command that restarts the source, and the node to run it on (empty for a service)."""
     service = pair.evidence.source.service
     if service is not None:
         return command_line("docker service update --force", service.name), ""
@@ -94,7 +98,7 @@ def _live_addresses(pair: Pair) -> set[str]:
 
 
 def _idle(pair: Pair) -> Iterator[NetworkFault]:
-    """Finds connections that are open in the client but have expired in the load balancer."""
+    """Yields a fault if the source holds open connections that the IPVS load balancer has dropped as idle."""
     for network in pair.networks:
         balancer = pair.evidence.view.balancers.get((pair.a.node_id, network.id))
         if balancer is None or not balancer.balances:
@@ -107,19 +111,20 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
             if held > tracked and len(balancer.connections) < MAX_CONNECTIONS:
                 yield pair.fault(
                     FaultCause.IDLE_TIMEOUT,
-                    f"{pair.a.name} holds {plural(held - tracked, 'connection')} to {pair.target.name} for open that "
-                    "its "
-                    "load balancer has forgotten.",
+                    (
+                        f"{pair.a.name} has {plural(held - tracked, 'open connection')} to {pair.target.name} that "
+                        "its load balancer no longer tracks."
+                    ),
                     command_line(
                         "docker service update --sysctl-add net.ipv4.tcp_keepalive_time=600", pair.evidence.source.name
                     ),
                     "",
-                    "it forgets connections that were silent for 15 minutes; the next word on them hangs",
+                    "the load balancer drops connections after 15 idle minutes; the next request on them hangs",
                 )
 
 
 def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
-    """Finds a proxy that receives requests meant for the target."""
+    """Yields a fault if the source's proxy variables, such as ``HTTP_PROXY``, send requests for ``name`` to a proxy."""
     if pair.port in _NO_HTTP or pair.evidence.protocol != "tcp":
         return
     settings = pair.evidence.view.containers[pair.a.id].environment
@@ -134,13 +139,13 @@ def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
     others = ",".join((*excepted, name))
     yield pair.fault(
         FaultCause.HTTP_PROXY,
-        f"HTTP requests of {pair.a.name} to {name} go to the proxy {value}, which does not know it.",
+        f"HTTP requests from {pair.a.name} to {name} go to the proxy {value}, which cannot resolve it.",
         command_line("docker service update --env-add", f"NO_PROXY={others}", source.name)
         if source.service is not None
         else "",
         "",
         f"{key}={value}, and {name} is not in NO_PROXY",
-        "every hop is well: only programs that heed the proxy fail",
+        "all hops OK: only programs that use the proxy fail",
     )
 
 

@@ -1,4 +1,4 @@
-"""The two ends of a trace: containers, nodes, or an external address."""
+"""The source and the target of a network trace: containers, nodes, or an external address."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snapshot, Task
 from backends.state.relations import relations
 
-#: Networks without their own addresses. On the first, containers use their node's.
+#: #: Networks that assign no addresses. On ``host``, containers use their node's address.
 _HOST, _NONE = "host", "none"
 #: States of tasks that their node has accepted but that are not running yet.
 STARTING_STATES = ("preparing", "starting")
@@ -17,14 +17,14 @@ STARTING_STATES = ("preparing", "starting")
 
 @dataclass(frozen=True, slots=True)
 class TraceEndpoint:
-    """Where packets are sent or received: a container, or a node itself."""
+    """A container or node that sends or receives packets."""
 
     name: str
     node_id: str
     id: str = ""
     """ID of the container; empty for the node itself."""
     addresses: Mapping[str, str] = field(default_factory=dict)
-    """Its addresses by the ID of their network."""
+    """Addresses by network ID."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,27 +34,30 @@ class TraceEnd:
     name: str
     key: Key | None = None
     endpoints: tuple[TraceEndpoint, ...] = ()
-    """Its running replicas."""
+    """The running containers or nodes that make up this source or target."""
     service: Service | None = None
-    """Its service; for a port of a node, the one that publishes it."""
+    """The service being traced, if any. For a port on a node, the service that publishes the port."""
     networks: tuple[Network, ...] = ()
-    """Networks that it is on, or will be on once it runs, excluding ingress."""
+    """Networks that the source or target is attached to, or will be once it runs, excluding ingress."""
     host: str = ""
-    """Name or address of an external end."""
+    """Host name or IP address of a target outside the swarm."""
     backends: tuple[TraceEndpoint, ...] = ()
     """Containers behind a published port of a node."""
 
     @property
     def is_node(self) -> bool:
-        """True for a node, and for anything on the host network."""
+        """True if this source or target is a node, or a container or service on the host network."""
         return bool(self.endpoints) and not any(endpoint.id for endpoint in self.endpoints)
 
 
 def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
-    """Returns a swarm object as a trace end. Raises ``LookupError`` with a message if it no longer exists."""
+    """Returns the node, service, task or container ``key`` as the source or target of a trace.
+
+    Raises ``LookupError`` with a message for the user if the object no longer exists.
+    """
     index = relations(snapshot)
     if key.id not in getattr(snapshot, f"{key.kind.value}s"):
-        raise LookupError(f"The {key.kind.value} is gone.")
+        raise LookupError(f"The {key.kind.value} no longer exists.")
     if key.kind is Kind.NODE:
         name = index.node_names[key.id]
         return TraceEnd(name, key, (_of_node(snapshot, name, key.id),))
@@ -89,23 +92,26 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
 
 
 def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> TraceEnd:
-    """Returns a node's port as a trace end; without a node, on all nodes that publish it. Raises ``LookupError``."""
-    ports = [one for one in relations(snapshot).ports if (one.port, one.protocol) == (port, protocol)]
+    """Returns a trace target for a published port on a node, or on all nodes that publish it if ``node_id`` is empty.
+
+    Raises ``LookupError`` if there is no such node.
+    """
+    ports = [item for item in relations(snapshot).ports if (item.port, item.protocol) == (port, protocol)]
     nodes = [node_id]
     if not node_id:
-        publishing_nodes = {id for one in ports for id in one.node_ids}
+        publishing_nodes = {id for item in ports for id in item.node_ids}
         nodes = [
             node.id
             for node in snapshot.nodes.values()
             if node.state == "ready" and (not publishing_nodes or node.id in publishing_nodes)
         ]
     if not snapshot.nodes:
-        raise LookupError("Published ports are traced on the nodes of a swarm, and this engine is in none.")
+        raise LookupError("Tracing published ports requires a swarm, and this engine is not in one.")
     if not nodes:
         raise LookupError(f"No node that publishes port {port} is up.")
     ends = [end_of(snapshot, Key(Kind.NODE, id)) for id in nodes]
     end = replace(
-        ends[0], name=ends[0].name if node_id else "every node", endpoints=tuple(one.endpoints[0] for one in ends)
+        ends[0], name=ends[0].name if node_id else "every node", endpoints=tuple(item.endpoints[0] for item in ends)
     )
     for published_port in ports:
         if not published_port.node_ids or set(nodes) & set(published_port.node_ids):
@@ -128,7 +134,7 @@ def published(snapshot: Snapshot, node_id: str, port: int, protocol: str) -> Tra
 
 
 def _distinct(endpoints: list[TraceEndpoint]) -> tuple[TraceEndpoint, ...]:
-    """Disambiguates tasks of a global service on nodes with the same name."""
+    """Appends the node ID to duplicate endpoint names, which occur for global services on nodes with the same name."""
     count = Counter(one.name for one in endpoints)
     return tuple(
         one if count[one.name] == 1 else replace(one, name=f"{one.name} ({one.node_id[:12]})") for one in endpoints
@@ -153,9 +159,10 @@ def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
 
 
 def _of_node(snapshot: Snapshot, name: str, node_id: str) -> TraceEndpoint:
-    """Returns the endpoint of a node, or of something on its host network.
+    """Returns the endpoint of a node, or of a container on its host network.
 
-    On its bridges it has the gateway address; if the engine does not report that, the subnet is used instead.
+    On each bridge network, the node's address is the gateway. If the engine reports no gateway, the subnet is used
+    instead.
     """
     bridges = [one for one in snapshot.networks.values() if one.driver == "bridge" and one.node_id == node_id]
     addresses = {one.id: one.ipam.configs[0].gateway or one.subnets[0] for one in bridges if one.subnets}

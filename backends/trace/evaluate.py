@@ -44,7 +44,7 @@ _BETWEEN_NODES = frozenset(
 
 
 def report(evidence: Evidence) -> TraceReport:
-    """Evaluates all paths and reports the worst first."""
+    """Builds the trace report from the test results. Blocked paths are listed first, working paths last."""
     checks = outside.checks_for(evidence) or _CONTAINER_CHECKS
     paths = [_evaluate_path(pair, checks) for pair in pairs_of(evidence)]
     paths = paths or [_not_running(evidence)]
@@ -58,13 +58,13 @@ def report(evidence: Evidence) -> TraceReport:
 
 
 def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...]) -> TracedPath:
-    """Evaluates the hops of one path. Hops after a failed hop or a dead node are unknown, never failed."""
+    """Runs the hop checks of one source-target path. After the first fault, further failures are marked as unknown."""
     hops: list[TraceHop] = []
     root_fault = path.unreachable_node_fault(pair)
     for check in checks:
         hop, fault = check(pair)
         if root_fault is not None and hop.result is HopResult.FAIL and fault != root_fault:
-            hop = TraceHop(hop.name, HopResult.UNKNOWN, "follows from the failed hop", (hop.evidence,))
+            hop = TraceHop(hop.name, HopResult.UNKNOWN, "caused by the failed hop", (hop.evidence,))
         elif fault is not None:
             root_fault = fault
         hops.append(hop)
@@ -72,7 +72,7 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
 
 
 def _not_running(evidence: Evidence) -> TracedPath:
-    """Explains why the source has no running replica to test from."""
+    """Returns the trace result for a source that has no running replica to test from, with the reason."""
     pair = Pair(
         replace(evidence, target=evidence.source),
         TraceEndpoint(evidence.source.name, ""),
@@ -94,14 +94,14 @@ def _summary(draft: TraceReport) -> str:
             f", from all {plural(len({one.source for one in draft.paths}), 'replica')}" if len(draft.paths) > 1 else ""
         )
         slow = max((hop.ms for one in draft.paths for hop in one.hops if hop.name == path.VXLAN), default=0.0)
-        delay = f", slowly: an answer takes {slow:.0f} ms" if slow > _SLOW else ""
+        delay = f", slowly: a round trip takes {slow:.0f} ms" if slow > _SLOW else ""
         return f"{draft.source} reaches {draft.target}{replicas}{delay}."
     untested = [hop.name for hop in first.hops if hop.result is HopResult.UNKNOWN]
-    return f"Whether {draft.source} reaches {draft.target} is not known: {listing(untested)} could not be tested."
+    return f"Cannot determine whether {draft.source} reaches {draft.target}: {listing(untested)} could not be tested."
 
 
 def _also(draft: TraceReport, evidence: Evidence) -> str:
-    """Lists what else is affected and which paths work, which narrows down the cause."""
+    """Returns a trace report's closing note: who else is affected by its fault, and who can still reach the target."""
     fault = draft.fault
     if fault is None:
         return ""
@@ -113,7 +113,7 @@ def _also(draft: TraceReport, evidence: Evidence) -> str:
     if fault.cause in _BETWEEN_NODES and (others := _between(evidence, draft.first)):
         parts.append(f"between the same nodes: {listing(others)}")
     if len(affected) > 1:
-        parts.append(f"{listing(affected)} have the same")
+        parts.append(f"{listing(affected)} are all affected")
     working += [label for label, reaches in evidence.elsewhere.items() if reaches]
     if working:
         parts.append(f"{listing(working)} {'reaches' if len(working) == 1 else 'reach'} it")
@@ -123,7 +123,10 @@ def _also(draft: TraceReport, evidence: Evidence) -> str:
 
 
 def _between(evidence: Evidence, first: TracedPath) -> list[str]:
-    """Returns other services that communicate between the same two nodes."""
+    """Returns other pairs of services, such as ``web to db``, whose traffic could cross the same two nodes.
+
+    The nodes are those of the source and the target of the traced path ``first``.
+    """
     index, snapshot = relations(evidence.view.snapshot), evidence.view.snapshot
     source_node = next(
         (endpoint.node_id for endpoint in evidence.source.endpoints if endpoint.name == first.source), ""

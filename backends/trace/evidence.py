@@ -1,4 +1,4 @@
-"""Runs tests from the network namespaces of both ends and collects the results."""
+"""Runs the tests of a trace (DNS, ping, connect) in the source's and target's network namespaces."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ MAX_REPLICAS = 40
 _MAX_OTHER_NODES = 6
 LOOPBACK = "127.0.0.1"
 #: Name prefix for a node's ingress load balancer when it is the source of a test.
-MESH = "the mesh of "
+MESH = "ingress on "
 
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """Results of all tests. Endpoints are keyed by name."""
+    """Raw results of all tests of one network trace. In the dictionary keys, an endpoint is identified by its name."""
 
     view: NetworkState
     source: TraceEnd
@@ -48,13 +48,13 @@ class Evidence:
     ports: tuple[int, ...] = ()
     protocol: str = "tcp"
     lookups: Mapping[tuple[str, str], responses.LookupResult] = field(default_factory=dict)
-    """By endpoint and name."""
+    """DNS lookup results, keyed by (name of the querying container or node, name looked up)."""
     routes: Mapping[tuple[str, str], responses.KernelRoute] = field(default_factory=dict)
-    """By endpoint and address."""
+    """Kernel routes, keyed by (name of the sending container or node, destination address)."""
     connected: Mapping[tuple[str, str, int], responses.ConnectResult] = field(default_factory=dict)
-    """By endpoint, address and port."""
+    """Connection test results, keyed by (name of the connecting container or node, address, port)."""
     pinged: Mapping[tuple[str, str, int], responses.PingResult] = field(default_factory=dict)
-    """By endpoint, address and size."""
+    """Ping results, keyed by (name of the sending container or node, address, packet size)."""
     attempts: Mapping[str, responses.ConnectAttempts] = field(default_factory=dict)
     """Connection attempts that an endpoint's processes made during the trace."""
     sniffed: Mapping[str, responses.SniffResult] = field(default_factory=dict)
@@ -64,17 +64,19 @@ class Evidence:
     rules: Mapping[str, responses.Rules] = field(default_factory=dict)
     """Firewall rules after a failure, by container or node ID."""
     port_checks: Mapping[tuple[str, str, str], str] = field(default_factory=dict)
-    """Results for the swarm's own ports, by both nodes and the port; tested if a name does not resolve."""
+    """Results for Swarm's own ports, keyed by (source node, target node, port). Tested only if a name does not resolve.
+    """
     elsewhere: Mapping[str, bool] = field(default_factory=dict)
-    """Whether others on the target's network reach it, by "NAME on NODE"; tested after a failure."""
+    """Whether other containers on the target's network reach it, keyed by "NAME on NODE". Tested only after a failure.
+    """
 
-    def size(self, endpoint: TraceEndpoint, address: str) -> int:
+    def route_mtu(self, endpoint: TraceEndpoint, address: str) -> int:
         """Returns the MTU of an endpoint's route to an address; 0 if unknown."""
         return _size(self.view, self.routes, endpoint, address)
 
     def ping(self, endpoint: TraceEndpoint, address: str, *, full_size: bool = False) -> responses.PingResult | None:
-        """Returns the result of a small packet, or of a full-size one."""
-        return self.pinged.get((endpoint.name, address, self.size(endpoint, address) if full_size else SMALL))
+        """Returns the ping result for a small packet or, with ``full_size``, for an MTU-sized one."""
+        return self.pinged.get((endpoint.name, address, self.route_mtu(endpoint, address) if full_size else SMALL))
 
 
 def _size(
@@ -90,7 +92,7 @@ def _size(
 
 
 def common(source: TraceEndpoint, target: TraceEndpoint) -> list[str]:
-    """Returns the IDs of the networks that both are on."""
+    """Returns the IDs of the networks that both endpoints are attached to."""
     return [id for id in source.addresses if id in target.addresses]
 
 
@@ -102,7 +104,7 @@ def virtual(service: Service | None, networks: Collection[str]) -> list[str]:
 
 
 def names_of(end: TraceEnd) -> list[str]:
-    """Returns the DNS names that clients use for an end."""
+    """Returns the DNS names under which clients look up a trace target, such as ``web`` and ``tasks.web``."""
     if end.host or end.is_node:
         return [end.host] if end.host and not is_address(end.host) else []
     if end.service is not None:
@@ -111,7 +113,7 @@ def names_of(end: TraceEnd) -> list[str]:
 
 
 class Tester:
-    """Collects the evidence of one trace."""
+    """Runs the DNS, route, ping and connection tests of one network trace and collects the results."""
 
     def __init__(self, cluster: Cluster, source: TraceEnd, target: TraceEnd, port: int, protocol: str) -> None:
         self._inside, self._cluster, self._protocol = cluster.inside, cluster, protocol
@@ -132,7 +134,7 @@ class Tester:
         self._elsewhere: dict[str, bool] = {}
 
     async def evidence(self) -> Evidence:
-        """Reads both ends, tests all paths and investigates failures. Never raises ``BackendError``."""
+        """Inspects source and target, tests all paths and investigates failures. Never raises ``BackendError``."""
         networks = {one.id: one for end in (self._source, self._target) for one in end.networks}
         networks |= {one.id: one for one in self._cluster.snapshot.networks.values() if one.ingress}
         endpoints = [*self._from, *self._to, *self._target.backends[:MAX_REPLICAS]]
@@ -181,7 +183,7 @@ class Tester:
         )
 
     def _with_local_addresses(self, endpoint: TraceEndpoint) -> TraceEndpoint:
-        """Adds the addresses that only the container itself knows: those on macvlan and ipvlan networks."""
+        """Adds the macvlan and ipvlan addresses, which are visible only inside the container."""
         inside = self._view.containers.get(endpoint.id, responses.ContainerNetState())
         own = [
             a for one in inside.interfaces if one.kind in ("macvlan", "ipvlan") for a in one.addresses if ":" not in a
@@ -190,22 +192,26 @@ class Tester:
         return replace(endpoint, addresses={id: address for id, address in addresses.items() if address})
 
     def _neighbours(self, networks: Iterable[str], nodes: Collection[str]) -> list[str]:
-        """Returns other nodes on the same networks: a container there may have taken an address."""
+        """Returns the IDs of nodes, other than ``nodes``, that run tasks on ``networks``.
+
+        A container on one of them may be using a duplicate IP address.
+        """
         index, snapshot = relations(self._cluster.snapshot), self._cluster.snapshot
         common = [id for id in networks if (one := snapshot.networks.get(id)) is not None and not one.ingress]
         node_ids = {task.node_id for id in common for task in index.tasks_in(id) if task.state == "running"}
         return sorted(node_ids - set(nodes))[:_MAX_OTHER_NODES]
 
     def _target_nodes(self) -> set[str]:
-        """Returns the nodes on which the target is running, or else starting."""
+        """Returns the IDs of the nodes on which the target runs or, if it runs nowhere, on which it is starting."""
         service = self._target.service
         tasks = relations(self._cluster.snapshot).tasks_of(service.id) if service is not None else ()
         starting = {task.node_id for task in tasks if task.state in STARTING_STATES and task.desired_state == "running"}
         return {endpoint.node_id for endpoint in self._to} or starting
 
     def _chosen_ports(self) -> tuple[int, ...]:
-        """Returns the requested port, else the target's listening ports, else its published ones; UDP if it has
-        no TCP.
+        """Returns the ports to test: the requested one, else the target's listening ports, else its published ports.
+
+        UDP ports are used only if the target has no TCP ports.
         """
         if self._port:
             return (self._port,)
@@ -222,7 +228,7 @@ class Tester:
         return ()
 
     async def _try_gossip(self, sources: Collection[str], targets: set[str]) -> None:
-        """Tests the gossip port; if it is blocked, everything else keeps working for a while."""
+        """Tests the gossip port separately, because other traffic keeps working for a while after it is blocked."""
         view = self._view
         pairs = [(node, [view.address(other) for other in targets - {node} if view.address(other)]) for node in sources]
         endpoints = [
@@ -249,7 +255,7 @@ class Tester:
                 self._lookups[endpoint.name, named.name] = named
 
     async def _try_from(self, endpoint: TraceEndpoint) -> None:
-        """Tests ports and packet sizes from one endpoint."""
+        """Tests the routes, connections and pings from one source endpoint to the target's addresses."""
         hosts = self._hosts(endpoint)
         if not hosts:
             return
@@ -298,7 +304,10 @@ class Tester:
             )
 
     def _sources_with_failures(self, *, each_minute: bool = False) -> list[TraceEndpoint]:
-        """Returns the sources that have ever had a failed connection attempt, or that have one every minute."""
+        """Returns up to eight source endpoints that have had failed connection attempts.
+
+        With ``each_minute``, an endpoint must average at least one failure per minute.
+        """
         sources = []
         for endpoint in self._from:
             inside = self._view.containers.get(endpoint.id, responses.ContainerNetState())
@@ -307,7 +316,9 @@ class Tester:
         return sources[:8]
 
     async def _investigate(self) -> None:
-        """Rereads the target, sniffs both nodes of a failing path, and watches failing clients for longer."""
+        """Runs follow-up tests, such as capturing packets and reading firewall rules, to find the cause of any
+        failures.
+        """
         failing = any(one.result != "open" for one in self._connected.values())
         losing = any(one.lost for one in self._pinged.values())
         source_nodes = {endpoint.node_id for endpoint in self._from}
@@ -334,11 +345,11 @@ class Tester:
         await asyncio.gather(*work)
 
     async def _try_ports(self) -> None:
-        """Tests the swarm ports between the nodes."""
+        """Tests the ports that Swarm itself needs between the nodes, such as 7946."""
         self._port_checks = await ports_between(self._cluster, self._view, retry=False)
 
     async def _try_elsewhere(self) -> None:
-        """Tests the target from one other container per node, to tell a node problem from a target problem."""
+        """Tests the target from one other container per node, to distinguish a node fault from a target fault."""
         target = next((endpoint for endpoint in self._to if endpoint.id and endpoint.addresses), None)
         tested_ids = {endpoint.id for endpoint in (*self._from, *self._to)}
         if target is None or not self._ports:
@@ -363,7 +374,10 @@ class Tester:
         await asyncio.gather(*(connect_from(*args) for args in list(chosen.values())[:_MAX_OTHER_NODES]))
 
     async def _read_again(self, endpoint: TraceEndpoint) -> None:
-        """Reads a target after the tests; retries while a listener has a backlog, since it may just be busy."""
+        """Reads a target container's sockets again after the tests.
+
+        Retries while a listening socket has unaccepted connections, since the process may only be busy.
+        """
         for _ in range(3):
             state = self._after[endpoint.id] = await self._request(endpoint, responses.ContainerNetState, "container")
             if not any(one.waiting for one in state.sockets if one.state == "listening"):
@@ -417,12 +431,12 @@ class Tester:
     def _fails(self, endpoint: TraceEndpoint, address: str) -> bool:
         pings = [one for (name, host, _), one in self._pinged.items() if (name, host) == (endpoint.name, address)]
         calls = [one for (name, host, _), one in self._connected.items() if (name, host) == (endpoint.name, address)]
-        return any(one.result != "ok" or one.lost for one in pings) or any(one.result == "silent" for one in calls)
+        return any(one.result != "ok" or one.lost for one in pings) or any(one.result == "timed out" for one in calls)
 
     async def _request(
         self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: object
     ) -> _Response:
-        """Sends a request to an endpoint's namespace; returns an empty response on failure."""
+        """Runs the probe operation ``do`` in an endpoint's network namespace; returns an empty response on failure."""
         if endpoint.node_id in self._inaccessible:
             return kind()
         return await self._inside.request(endpoint.node_id, kind, do, at=endpoint.id, limit=limit, **values) or kind()

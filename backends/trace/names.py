@@ -1,4 +1,4 @@
-"""Hop "name": compares the answer of the client's resolver with the swarm's state."""
+"""The "name" hop of a trace: compares the DNS answer that the source gets with the target's real addresses."""
 
 from __future__ import annotations
 
@@ -21,19 +21,19 @@ _DOCKER_DNS = "127.0.0.11"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks the DNS answer for the target's name."""
+    """Checks that the target's name resolves to the right addresses in the source container."""
     if pair.target.is_node or not pair.a.id:
-        return passed(NAME, "not needed: it is called by its address")
+        return passed(NAME, "not needed: reached by IP address")
     return check_answer(pair, pair.target.service.name if pair.target.service is not None else pair.target.name)
 
 
 def check_answer(pair: Pair, name: str) -> HopOutcome:
-    """Checks the DNS answer for one of the target's names."""
+    """Checks that ``name`` resolves to the target's addresses in the source container."""
     answer = pair.evidence.lookups.get((pair.a.name, name))
     if answer is None:
-        return unknown(NAME, "could not be asked in its network")
+        return unknown(NAME, "could not be queried from its namespace")
     if pair.b is None and not answer.addresses:
-        return unknown(NAME, "nothing of it runs, and a name is known only then")
+        return unknown(NAME, "it has no running tasks, so its name does not resolve")
     if answer.warning and not answer.addresses:
         return unknown(NAME, answer.warning)
     if answer.result != "ok":
@@ -42,7 +42,7 @@ def check_answer(pair: Pair, name: str) -> HopOutcome:
     unexpected = [one for one in answer.addresses if one not in expected]
     warning = f"; {answer.warning}" if answer.warning else ""
     if not unexpected:
-        return passed(NAME, f"{name} → {listing(answer.addresses)}{warning or ', as the swarm means it'}", ms=answer.ms)
+        return passed(NAME, f"{name} → {listing(answer.addresses)}{warning or ', as expected'}", ms=answer.ms)
     if fault := _unexpected_fault(pair, name, answer, unexpected):
         return failed(NAME, fault, f"{name} → {listing(answer.addresses)}")
     return passed(NAME, f"{name} → {listing(answer.addresses)}{warning}", ms=answer.ms)
@@ -60,16 +60,19 @@ def _unexpected_fault(
     if others:
         return pair.fault(
             FaultCause.AMBIGUOUS_NAME,
-            f"{name} means {listing(sorted(others))} too in {pair.a.name}: now and then a stranger answers.",
+            (
+                f"In {pair.a.name}, {name} also resolves to {listing(sorted(others))}: "
+                "some requests go to the wrong service."
+            ),
             "",
             "",
             f"{name} → {listing(answer.addresses)}",
-            f"both are called {name} on a network that they share; give one of them another alias",
+            f"both use the name {name} on a shared network; give one of them a different alias",
         )
     subnets = [subnet for n in pair.snapshot.networks.values() for text in n.subnets if (subnet := read(text))]
     outside = [one for one in unexpected if not any(ip_address(one) in subnet for subnet in subnets)]
     if outside:
-        message = f"{name} leads {pair.a.name} to {listing(outside)}, which is not in the swarm."
+        message = f"In {pair.a.name}, {name} resolves to {listing(outside)}, which is not in the swarm."
         if answer.by == "hosts":
             source = pair.evidence.source.service
             fix = (
@@ -77,23 +80,25 @@ def _unexpected_fault(
                 if source is not None
                 else ""
             )
-            return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "a line in its /etc/hosts says so")
+            return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
         by = f"answered by {answer.by}, for {answer.full}"
-        hint = "a name of another kind, as tasks.NAME, is never asked outside"
+        hint = "a name such as tasks.NAME is never forwarded to external DNS"
         return pair.fault(FaultCause.FOREIGN_NAME, message, "", "", by, hint)
     service = pair.target.service
-    stale = [one for one in unexpected if service is not None and one in pair.evidence.view.past(service.id)]
+    stale = [
+        one for one in unexpected if service is not None and one in pair.evidence.view.past_task_addresses(service.id)
+    ]
     if stale:
         return pair.fault(
             FaultCause.STALE_ENDPOINT,
-            f"{name} still leads {pair.a.name} to {listing(stale)}, which no task has any more.",
+            f"In {pair.a.name}, {name} still resolves to {listing(stale)}, which no task uses any more.",
             command_line("docker service update --force", pair.target.name),
         )
     return None
 
 
 def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> NetworkFault:
-    """Returns why a name does not resolve."""
+    """Returns the fault that explains why ``name`` does not resolve in the source container."""
     node, inside = pair.node(pair.a), pair.evidence.view.containers.get(pair.a.id)
     servers = inside.servers if inside is not None else ()
     if hung := next(pair.known_faults(FaultCause.ENGINE_HUNG), None):
@@ -102,7 +107,7 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
     if pair.networks and all(one.name == DEFAULT_BRIDGE for one in pair.networks):
         return pair.fault(
             FaultCause.NAME_NOT_FOUND,
-            f"{pair.a.name} does not know the name {name}: docker's own bridge has no names, only addresses.",
+            f"{pair.a.name} cannot resolve {name}: Docker's default bridge network has no DNS for containers.",
             "; ".join(
                 [
                     "docker network create shared",
@@ -111,12 +116,15 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
             ),
             node,
             f"its address is {pair.address}",
-            "networks that you create have names",
+            "user-defined networks have DNS",
         )
     if pair.a.addresses and _DOCKER_DNS not in servers and pair.a.id:
         return pair.fault(
             FaultCause.RESOLV_CONF,
-            f"{pair.a.name} asks {listing(servers) or 'nobody'} for names, not docker: {name} is not known there.",
+            (
+                f"{pair.a.name} uses {listing(servers) or 'no server'} for DNS instead of Docker: "
+                f"{name} does not resolve there."
+            ),
             command_line("docker exec", pair.a.id[:12], "sh", "-c", f"echo nameserver {_DOCKER_DNS} >/etc/resolv.conf"),
             node,
             "its /etc/resolv.conf was overwritten",
@@ -124,11 +132,11 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
     if answer.result != "no such name":
         return pair.fault(
             FaultCause.DNS_BROKEN,
-            f"Docker's name server does not answer in {pair.a.name}: {answer.result}.",
+            f"Docker's DNS server does not respond in {pair.a.name}: {answer.result}.",
             command_line("docker restart", pair.a.id[:12]),
             node,
-            f"{name} was asked of {answer.by or _DOCKER_DNS}",
-            "the rules that lead to it are lost in the container's packet filter" if answer.result == "refused" else "",
+            f"queried {answer.by or _DOCKER_DNS} for {name}",
+            "the container's firewall has lost the rules that redirect to it" if answer.result == "refused" else "",
         )
     if pair.cross_node and (lost := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None)):
         return lost
@@ -139,13 +147,13 @@ def _lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netw
     ):
         return pair.fault(
             FaultCause.GOSSIP_BLOCKED,
-            f"{node} has not heard of {name}, which runs on {pair.node(pair.b)}: word between nodes is lost.",
+            f"{node} has no record of {name}, which runs on {pair.node(pair.b)}: gossip between the nodes is failing.",
             pair.allow_command(pair.b.node_id, pair.evidence.view.address(pair.a.node_id), "7946 tcp", "7946 udp"),
             pair.node(pair.b),
-            "gossip needs port 7946, TCP and UDP, both ways; without UDP new names take long",
+            "gossip needs port 7946, TCP and UDP, in both directions; without UDP, new names spread slowly",
         )
     return pair.fault(
         FaultCause.NAME_NOT_FOUND,
-        f"{name} is not known in {pair.a.name}, though it runs on a network that both are on.",
+        f"{name} does not resolve in {pair.a.name}, although it is running on a shared network.",
         command_line("docker service update --force", name) if pair.target.service is not None else "",
     )

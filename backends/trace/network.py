@@ -1,4 +1,4 @@
-"""Hop "network": both ends share a network, with working interfaces and routes."""
+"""The "network" hop of a trace: checks that source and target share a network, with working interfaces and routes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ DEFAULT_BRIDGE = "bridge"
 
 
 def check(pair: Pair) -> HopOutcome:
-    """Checks that both ends share a network."""
+    """Checks that the source and the target share a network, and that their interfaces and routes on it work."""
     if fault := without_subnet(pair):
         return failed(NETWORK, fault)
     if pair.networks:
@@ -47,7 +47,7 @@ def check(pair: Pair) -> HopOutcome:
 
 
 def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns the fault for an end whose interface on a network is down or missing."""
+    """Returns a fault if the source's or the target's interface on ``network`` is down or missing."""
     for endpoint in filter(None, (pair.a, pair.b)):
         container, address = pair.evidence.view.containers.get(endpoint.id), endpoint.addresses.get(network.id)
         if container is None or not container.interfaces or not address:
@@ -60,7 +60,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
         node = pair.node(endpoint)
         return pair.fault(
             FaultCause.INTERFACE_DOWN,
-            f"{own.name} in {endpoint.name} is switched off: it is cut off from {network.name}."
+            f"{own.name} in {endpoint.name} is down: it is disconnected from {network.name}."
             if own is not None
             else f"{endpoint.name} has lost its address on {network.name}, {address}.",
             in_namespace(endpoint, command_line("ip link set", own.name, "up"))
@@ -73,7 +73,7 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
 
 
 def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
-    """Returns the fault for a container that routes the target through the wrong interface, or not at all."""
+    """Returns a fault if a container has no route to the target, or its route uses the wrong interface."""
     route, container = (
         pair.evidence.routes.get((pair.a.name, pair.address)),
         pair.evidence.view.containers.get(pair.a.id),
@@ -84,14 +84,16 @@ def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
     if not route.problem and (not own or route.interface in own):
         return None
     leads = (
-        f"leave by {route.interface}, not by {own[0]}" if own and route.interface else f"go nowhere: {route.problem}"
+        f"leave via {route.interface} instead of {own[0]}"
+        if own and route.interface
+        else f"have no route: {route.problem}"
     )
     return pair.fault(
         FaultCause.NO_ROUTE,
-        f"Packets from {pair.a.name} for {pair.address} {leads}.",
+        f"Packets from {pair.a.name} to {pair.address} {leads}.",
         command_line("docker restart", pair.a.id[:12]),
         pair.node(pair.a),
-        "a route was added in the container; a restart takes it away",
+        "a route was added in the container; a restart removes it",
         node=pair.node(pair.a),
     )
 
@@ -101,7 +103,10 @@ def _has_address(interface: responses.NetInterface, address: str) -> bool:
 
 
 def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
-    """Returns the command that attaches an end to one of the networks, and where to run it; empty if none does."""
+    """Returns the command that attaches the source or target ``end`` to one of ``networks``, and the node to run it on.
+
+    Both are empty if it cannot be attached to any of the networks.
+    """
     for network in networks:
         if end.service is not None and network.is_swarm:
             return command_line("docker service update --network-add", network.name, end.service.name), ""
@@ -115,14 +120,14 @@ def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: Trace
 
 
 def without_subnet(pair: Pair) -> NetworkFault | None:
-    """Returns why a network of the target has no subnet; its tasks then wait without an error."""
+    """Returns a fault if a network of the target has no subnet. Tasks on such a network wait without an error."""
     if pair.b is not None or all(network.subnets for network in pair.target.networks):
         return None
     return next(pair.known_faults(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES), None)
 
 
 def _from_node(pair: Pair) -> HopOutcome:
-    """Checks the path from a node to a container that is on none of its bridges."""
+    """Checks the path from a node to a container that is not attached to any of that node's bridge networks."""
     if any(one.driver in _ROUTED for one in pair.target.networks) and not pair.cross_node:
         return failed(
             NETWORK,
@@ -131,15 +136,18 @@ def _from_node(pair: Pair) -> HopOutcome:
                 f"{pair.a.name} and its own containers on {pair.target.networks[0].name} cannot reach each other.",
                 "",
                 "",
-                "the kernel lets no packet pass between a card and the macvlan or ipvlan networks on it",
-                "from any other machine it works",
+                "the kernel passes no traffic between an interface and its macvlan or ipvlan networks",
+                "it works from any other machine",
             ),
         )
     return failed(
         NETWORK,
         pair.fault(
             FaultCause.NO_COMMON_NETWORK,
-            f"A node is on no overlay: {pair.a.name} reaches {pair.target.name} only by a published port.",
+            (
+                "Nodes are not on overlay networks: "
+                f"{pair.a.name} can reach {pair.target.name} only through a published port."
+            ),
             command_line("docker service update --publish-add", pair.port or 80, pair.target.name)
             if pair.target.service is not None
             else "",

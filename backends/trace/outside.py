@@ -1,4 +1,4 @@
-"""Hops to a node's port, and to addresses outside the swarm."""
+"""Hop checks for targets that are a port on a node or an address outside the swarm."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def _address(pair: Pair) -> str:
 
 
 def _connect_result(pair: Pair) -> str:
-    """Returns the result of the connection attempt; empty if there was none."""
+    """Returns the outcome of connecting to the target port, such as ``open`` or ``refused``; empty if not tested."""
     attempt = pair.evidence.connected.get((pair.a.name, _address(pair), pair.port))
     return attempt.result if attempt is not None else ""
 
@@ -55,36 +55,36 @@ def _connect_result(pair: Pair) -> str:
 def _name(pair: Pair) -> HopOutcome:
     host, answer = pair.target.host, pair.evidence.lookups.get((pair.a.name, pair.target.host))
     if is_address(host):
-        return passed(NAME, "not needed: it is called by its address")
+        return passed(NAME, "not needed: reached by IP address")
     if answer is None:
-        return unknown(NAME, "could not be asked in its network")
+        return unknown(NAME, "could not be queried from its namespace")
     if answer.addresses:
-        return passed(NAME, f"{host} → {listing(answer.addresses)}, by {answer.by}", ms=answer.ms)
+        return passed(NAME, f"{host} → {listing(answer.addresses)}, from {answer.by}", ms=answer.ms)
     inside = pair.evidence.view.containers.get(pair.a.id)
     if inside is not None and not inside.outside:
-        return unknown(NAME, f"{host}: {answer.result}, since it has no way out")
+        return unknown(NAME, f"{host}: {answer.result}, since it has no default route")
     node = pair.node(pair.a)
     if answer.result == "no such name":
-        message = f"{host} is not known: neither in the swarm, nor to the name servers of {node}."
-        return failed(NAME, pair.fault(FaultCause.NAME_NOT_FOUND, message, "", "", f"asked of {answer.by or 'docker'}"))
-    message = f"No name server answers {pair.a.name} for {host}: {answer.result}."
+        message = f"{host} does not resolve, either in the swarm or on the DNS servers of {node}."
+        return failed(NAME, pair.fault(FaultCause.NAME_NOT_FOUND, message, "", "", f"queried {answer.by or 'Docker'}"))
+    message = f"No DNS server responds to {pair.a.name} for {host}: {answer.result}."
     fault = pair.fault(
         FaultCause.DNS_BROKEN,
         message,
         "docker service update --dns-add ADDRESS",
         "",
-        f"docker asks those of {node}",
+        f"Docker forwards queries to the DNS servers of {node}",
         node=node,
     )
     return failed(NAME, fault)
 
 
 def _route(pair: Pair) -> HopOutcome:
-    """Checks that packets to the address leave the container rather than stay in one of its networks."""
+    """Checks that the source container can route packets to an address outside its Docker networks."""
     address = _address(pair)
     route, inside = pair.evidence.routes.get((pair.a.name, address)), pair.evidence.view.containers.get(pair.a.id)
     if not pair.a.id:
-        return passed(NETWORK, f"{pair.a.name} itself calls")
+        return passed(NETWORK, f"{pair.a.name} connects directly")
     if inside is None or (route is None and not is_address(address)):
         return unknown(NETWORK, "needs an address")
     for id in pair.a.addresses:
@@ -93,7 +93,7 @@ def _route(pair: Pair) -> HopOutcome:
             subnet = read(text)
             if network is not None and subnet is not None and ip_address(address) in subnet:
                 message = (
-                    f"{address} lies in the subnet of {network.name}, {text}: packets for it never leave that network."
+                    f"{address} is in the subnet of {network.name}, {text}: packets to it never leave that network."
                 )
                 fix = command_line(
                     "docker network create -d", network.driver, "--subnet", "ANOTHER", f"{network.name}-2"
@@ -101,12 +101,13 @@ def _route(pair: Pair) -> HopOutcome:
                 return failed(NETWORK, pair.fault(FaultCause.SUBNET_OVERLAP, message, fix))
     if not inside.outside:
         names = [n.name for id in pair.a.addresses if (n := pair.snapshot.networks.get(id)) is not None]
-        message = f"{pair.a.name} is on internal networks only, from which nothing leads outside."
+        message = f"{pair.a.name} is only on internal networks, which have no outside access."
         source = pair.evidence.source.service
         fix = command_line("docker service update --network-add NETWORK", source.name) if source is not None else ""
         return failed(NETWORK, pair.fault(FaultCause.INTERNAL_NETWORK, message, fix, "", f"it is on {listing(names)}"))
     return passed(
-        NETWORK, f"by {route.interface} and {route.gateway or 'directly'}" if route is not None else "it has a way out"
+        NETWORK,
+        f"via {route.interface}, {route.gateway or 'directly'}" if route is not None else "it has a default route",
     )
 
 
@@ -122,17 +123,17 @@ def _node(pair: Pair) -> HopOutcome:
 def _publications(pair: Pair) -> list[PublishedAt]:
     assert pair.b is not None
     return [
-        one
-        for one in relations(pair.snapshot).ports
-        if one.port == pair.port
-        and one.protocol == pair.evidence.protocol
-        and (pair.b.node_id in one.node_ids or (one.mode == "ingress" and not one.node_ids))
+        port
+        for port in relations(pair.snapshot).ports
+        if port.port == pair.port
+        and port.protocol == pair.evidence.protocol
+        and (pair.b.node_id in port.node_ids or (port.mode == "ingress" and not port.node_ids))
     ]
 
 
 def _published(pair: Pair) -> HopOutcome:
     if not pair.port:
-        return passed(PUBLISHED, "no port was asked for")
+        return passed(PUBLISHED, "no port given")
     for fault in pair.known_faults(FaultCause.PORT_CLASH, FaultCause.STALE_PORT_RULE):
         wrong = fault.cause is FaultCause.PORT_CLASH or _connect_result(pair) != "open"
         if wrong and fault.where.node == _target_node(pair) and re.search(rf"port {pair.port}\b", fault.message):
@@ -140,32 +141,34 @@ def _published(pair: Pair) -> HopOutcome:
     bound_to = _own_listeners(pair)
     if _connect_result(pair) not in ("", "open") and bound_to and not bound_to & {"0.0.0.0", "::", pair.address}:
         message = (
-            f"Port {pair.port} of {_target_node(pair)} is open on {listing(sorted(bound_to))} alone, "
-            f"not on {pair.address}."
+            f"Port {pair.port} on {_target_node(pair)} is bound only to {listing(sorted(bound_to))}, "
+            f"not to {pair.address}."
         )
-        hint = "a port published as 127.0.0.1:PORT:PORT is for the node itself; PORT:PORT is for all"
+        hint = "a port published as 127.0.0.1:PORT:PORT is local to the node; PORT:PORT is reachable from outside"
         return failed(
             PUBLISHED, pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", "", hint, node=_target_node(pair))
         )
     publications = _publications(pair)
     if publications:
         publication = publications[0]
-        how = "through the mesh" if publication.mode == "ingress" else "on this node"
+        how = "through the routing mesh" if publication.mode == "ingress" else "on this node"
         return passed(PUBLISHED, f"{publication.name} publishes {publication.port} → {publication.target} {how}")
     if _connect_result(pair) == "open" or bound_to:
-        return passed(PUBLISHED, f"a program on {_target_node(pair)} itself has port {pair.port}")
+        return passed(PUBLISHED, f"a process on {_target_node(pair)} itself listens on port {pair.port}")
     if pair.target.key is not None and pair.target.key.kind is not Kind.NODE:
-        message = f"Nobody listens on port {pair.port} of {_target_node(pair)}, which {pair.target.name} shares."
+        message = (
+            f"Nothing listens on port {pair.port} on {_target_node(pair)}, whose network {pair.target.name} shares."
+        )
         return failed(PUBLISHED, pair.fault(FaultCause.NOT_LISTENING, message, node=_target_node(pair)))
     similar = [one for one in relations(pair.snapshot).ports if one.target == pair.port or one.port == pair.port]
-    where = f"; {similar[0].name} has it at {similar[0].port}{_on_nodes(pair, similar[0])}" if similar else ""
+    where = f"; {similar[0].name} publishes it as {similar[0].port}{_on_nodes(pair, similar[0])}" if similar else ""
     fix = command_line("docker service update --publish-add", pair.port, "SERVICE")
-    message = f"Nobody publishes port {pair.port} on {_target_node(pair)}{where}."
+    message = f"Port {pair.port} is not published on {_target_node(pair)}{where}."
     return failed(PUBLISHED, pair.fault(FaultCause.PORT_NOT_PUBLISHED, message, fix, node=_target_node(pair)))
 
 
 def _own_listeners(pair: Pair) -> set[str]:
-    """Returns the addresses at which a process on the node listens on the port."""
+    """Returns the local addresses on which the node's own processes listen on the target port."""
     node = pair.evidence.view.nodes.get(pair.b.node_id) if pair.b is not None else None
     wanted = (pair.port, pair.evidence.protocol)
     return {one.local for one in (node.sockets if node is not None else ()) if (one.port, one.protocol) == wanted}
@@ -177,9 +180,9 @@ def _on_nodes(pair: Pair, publication: PublishedAt) -> str:
 
 
 def _firewall(pair: Pair) -> HopOutcome:
-    """Checks the firewalls of both nodes if the port does not respond."""
+    """Checks the firewalls of the source's and the target's nodes, unless the target port accepted a connection."""
     if _connect_result(pair) == "open":
-        return passed(FILTER, "lets it through")
+        return passed(FILTER, "traffic allowed")
     causes = [FaultCause.FORWARDING_OFF, FaultCause.DOCKER_RULES_LOST, FaultCause.INTERFACE_TAKEN_OVER]
     if not pair.a.id:
         causes = causes[1:] if pair.target.host else causes
@@ -197,7 +200,7 @@ def _firewall(pair: Pair) -> HopOutcome:
 
 
 def dropped(pair: Pair, node_id: str) -> NetworkFault | None:
-    """Returns the fault for a node's rule that drops or rejects the port, if it matched during the test."""
+    """Returns a fault if a firewall rule on the node dropped or rejected packets to the port during the test."""
     node, after = pair.evidence.view.nodes.get(node_id), pair.evidence.rules.get(node_id)
     before = {
         (table, chain, rest): count for table, count, chain, rest in rules(node.rules if node is not None else ())
@@ -214,10 +217,10 @@ def dropped(pair: Pair, node_id: str) -> NetworkFault | None:
             name = pair.evidence.view.name(node_id)
             return pair.fault(
                 FaultCause.FIREWALL,
-                f"A rule in the packet filter of {name} {'drops' if 'DROP' in rest else 'refuses'} port {pair.port}.",
+                f"A firewall rule on {name} {'drops' if 'DROP' in rest else 'rejects'} port {pair.port}.",
                 delete_rule(table, chain, rest),
                 name,
-                f"{packets} packets met it while this was tried",
+                f"{packets} packets matched it during the test",
                 node=name,
             )
     return None
@@ -229,7 +232,7 @@ def _balancer(pair: Pair) -> HopOutcome:
     if not publications:
         return passed(BALANCER, "not needed")
     if _connect_result(pair) == "open":
-        return passed(BALANCER, f"leads to the tasks of {publications[0].name}")
+        return passed(BALANCER, f"forwards to the tasks of {publications[0].name}")
     causes = (
         FaultCause.KERNEL_MODULE,
         FaultCause.VIP_FORWARDING,
@@ -241,7 +244,7 @@ def _balancer(pair: Pair) -> HopOutcome:
         return failed(BALANCER, known)
     if pair.b is None or not any(node == pair.b.node_id for node, _ in pair.evidence.view.balancers):
         return unknown(BALANCER, f"could not be read on {_target_node(pair)}")
-    return passed(BALANCER, f"knows the tasks of {publications[0].name}")
+    return passed(BALANCER, f"lists the tasks of {publications[0].name}")
 
 
 def _port(pair: Pair) -> HopOutcome:
@@ -250,36 +253,36 @@ def _port(pair: Pair) -> HopOutcome:
     if not pair.port:
         ping = pair.evidence.ping(pair.a, _address(pair))
         if ping is not None and ping.result == "ok":
-            return passed(PORT, f"{_address(pair)} answers a ping; no port was asked for", ms=ping.ms)
-        return unknown(PORT, "no port was asked for, and it answers no ping")
+            return passed(PORT, f"{_address(pair)} responds to ping; no port given", ms=ping.ms)
+        return unknown(PORT, "no port given, and it does not respond to ping")
     if result == "open":
-        return passed(PORT, f"{where} answers")
+        return passed(PORT, f"{where} responds")
     if not result:
-        return unknown(PORT, "could not be tried")
+        return unknown(PORT, "could not be tested")
     if pair.target.backends:
-        return unknown(PORT, f"{where}: {result}; what is behind the port explains it")
-    if pair.evidence.protocol == "udp" and result == "silent":
-        return unknown(PORT, f"{where} is silent, as many UDP services are to an empty packet")
+        return unknown(PORT, f"{where}: {result}; see the listener hop")
+    if pair.evidence.protocol == "udp" and result == "timed out":
+        return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet")
     if result == "refused":
-        message = f"{where} refuses: nobody listens there, or a firewall there says so."
+        message = f"{where} refuses connections: nothing listens there, or a firewall rejects them."
         return failed(PORT, pair.fault(FaultCause.NOT_LISTENING, message))
     if pair.b is not None and (fault := dropped(pair, pair.b.node_id)):
         return failed(PORT, fault)
     return failed(
-        PORT, pair.fault(FaultCause.NO_ANSWER, f"{where} does not answer: {result}.", "", "", "no rule here drops it")
+        PORT, pair.fault(FaultCause.NO_ANSWER, f"{where} does not respond: {result}.", "", "", "no local rule drops it")
     )
 
 
 def _listener(pair: Pair) -> HopOutcome:
-    """Checks the tasks behind a published port."""
+    """Checks that the tasks behind a published port are running, listening and reachable over the routing mesh."""
     backends = pair.target.backends
     publication = next(iter(_publications(pair)), None)
     if publication is None or _connect_result(pair) == "open":
-        return passed(target.LISTENER, "answers")
+        return passed(target.LISTENER, "responds")
     service = pair.snapshot.services.get(publication.service_id)
-    inner = [Pair(pair.evidence, pair.a, one, publication.target, pair.rules) for one in backends]
+    inner = [Pair(pair.evidence, pair.a, one, publication.target, pair.passive_faults) for one in backends]
     if not inner and service is not None:
-        message = f"No task of {service.name} runs behind port {pair.port}."
+        message = f"{service.name} has no running task behind port {pair.port}."
         fix = command_line("docker service scale", f"{service.name}=1")
         return failed(target.LISTENER, pair.fault(FaultCause.NO_RUNNING_TASK, message, fix))
     for backend_pair in inner:
@@ -288,15 +291,21 @@ def _listener(pair: Pair) -> HopOutcome:
             return hop, fault
     if fault := _over_mesh(pair):
         return failed(target.LISTENER, fault)
-    message = f"Port {pair.port} of {_target_node(pair)} does not answer, though {publication.name} listens behind it."
+    message = (
+        f"Port {pair.port} on {_target_node(pair)} does not respond, "
+        f"although {publication.name} is listening on the target port."
+    )
     return failed(target.LISTENER, pair.fault(FaultCause.NO_ANSWER, message))
 
 
 def _over_mesh(pair: Pair) -> NetworkFault | None:
-    """Returns the fault, if any, between the target node and the nodes that run the tasks."""
+    """Returns the fault, if any, that stops the routing mesh from forwarding a connection to a published port.
+
+    Checks the paths from the node that the client connects to, to the nodes that run the service's tasks.
+    """
     causes = (FaultCause.GOSSIP_BLOCKED, FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
     nodes = {_target_node(pair), *(pair.evidence.view.name(one.node_id) for one in pair.target.backends)}
-    for fault in pair.rules:
+    for fault in pair.passive_faults:
         if fault.cause in causes and {fault.where.source, fault.where.target} <= nodes:
             return fault
     for backend in pair.target.backends:
@@ -308,16 +317,16 @@ def _over_mesh(pair: Pair) -> NetworkFault | None:
             ),
             None,
         )
-        if ping is not None and ping.result == "silent" and pair.b is not None and backend.node_id != pair.b.node_id:
+        if ping is not None and ping.result == "timed out" and pair.b is not None and backend.node_id != pair.b.node_id:
             backend_node = pair.evidence.view.name(backend.node_id)
             return pair.fault(
                 FaultCause.VXLAN_BLOCKED,
                 (
-                    f"{_target_node(pair)} does not reach {backend.name} on {backend_node}, "
-                    f"to which it hands port {pair.port}."
+                    f"{_target_node(pair)} cannot reach {backend.name} on {backend_node}, "
+                    f"to which it forwards port {pair.port}."
                 ),
                 pair.allow_command(backend.node_id, pair.address, f"{pair.evidence.view.data_port} udp"),
                 backend_node,
-                f"{ping.host}, its address in the routing mesh, is silent",
+                f"{ping.host}, its address in the routing mesh, does not respond",
             )
     return None

@@ -22,14 +22,17 @@ HopOutcome = tuple[TraceHop, NetworkFault | None]
 
 @dataclass(frozen=True)
 class Pair:
-    """Source, target and port of one path. ``rules`` are the passively detected faults."""
+    """One tested path of a trace: a source replica ``a``, a target replica ``b`` and a port.
+
+    ``rules`` holds the faults found by inspecting the nodes' state, without sending packets.
+    """
 
     evidence: Evidence
     a: TraceEndpoint
     b: TraceEndpoint | None
     """``None`` if the target has no running replica."""
     port: int
-    rules: tuple[NetworkFault, ...]
+    passive_faults: tuple[NetworkFault, ...]
 
     @property
     def snapshot(self) -> Snapshot:
@@ -41,20 +44,24 @@ class Pair:
 
     @property
     def to(self) -> str:
-        """Name of the other end, with the port."""
+        """The target as ``name:port``, or just its name if there is no port."""
         name = self.b.name if self.b is not None else self.target.name
         return f"{name}:{self.port}" if self.port else name
 
     @cached_property
     def networks(self) -> tuple[Network, ...]:
-        """Networks that both ends are on, starting with the one that the target's name resolves to."""
+        """Networks that the source and the target share, starting with those on which the target's name resolves."""
         if self.b is not None:
             shared = [self.snapshot.networks.get(id) for id in common(self.a, self.b)]
-            return tuple(sorted((one for one in shared if one is not None and not one.ingress), key=self._is_unnamed))
+            return tuple(
+                sorted(
+                    (one for one in shared if one is not None and not one.ingress), key=self._name_resolves_elsewhere
+                )
+            )
         return tuple(one for one in self.target.networks if one.id in self.a.addresses)
 
-    def _is_unnamed(self, network: Network) -> bool:
-        """Returns whether the target's name resolves only to addresses on other networks."""
+    def _name_resolves_elsewhere(self, network: Network) -> bool:
+        """Returns whether the source's DNS lookups of the target returned none of its addresses on ``network``."""
         own = {
             *virtual(self.target.service, [network.id]),
             *(one.addresses.get(network.id) for one in self.target.endpoints),
@@ -64,7 +71,7 @@ class Pair:
 
     @property
     def address(self) -> str:
-        """The target's own address on the first network that both are on."""
+        """The target's own IP address on the first shared network."""
         if self.target.is_node and self.b is not None:
             return self.evidence.view.address(self.b.node_id)
         return self.b.addresses[self.networks[0].id] if self.b is not None and self.networks else ""
@@ -76,47 +83,47 @@ class Pair:
 
     @property
     def addresses(self) -> set[str]:
-        """All addresses of the target, on whatever network."""
+        """The target's addresses on all networks."""
         service = self.target.service
         virtual_ips = {one.address.partition("/")[0] for one in service.virtual_ips} if service is not None else set()
         return virtual_ips | {address for endpoint in self.target.endpoints for address in endpoint.addresses.values()}
 
     @property
     def connection(self) -> responses.ConnectResult | None:
-        """Result of the connection to the target's own address."""
+        """Result of connecting directly to the target replica's IP address, bypassing any virtual IP."""
         return self.evidence.connected.get((self.a.name, self.address, self.port))
 
     @property
     def inside(self) -> responses.ContainerNetState | None:
-        """The target's container."""
+        """Network state of the target's container, if known."""
         return self.evidence.view.containers.get(self.b.id) if self.b is not None else None
 
     @property
     def cross_node(self) -> bool:
-        """True if both ends are on different nodes."""
+        """True if the source and the target are on different nodes."""
         return self.b is not None and self.a.node_id != self.b.node_id
 
     def node(self, endpoint: TraceEndpoint) -> str:
         return self.evidence.view.name(endpoint.node_id)
 
     def where(self, node: str = "") -> FaultLocation:
-        """Returns this path as a fault location."""
+        """Returns a ``FaultLocation`` that names this path's source and target, and optionally the node at fault."""
         return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
     def fault(
         self, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
     ) -> NetworkFault:
-        """Creates a fault on this path."""
+        """Creates a ``NetworkFault`` for this path. ``fix`` is a shell command to run on the node named ``on``."""
         return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
 
     def allow_command(self, node_id: str, source: str, *ports: str, arrived: bool = False) -> str:
-        """Returns the commands that let a sender's packets into a node."""
+        """Returns the firewall commands that allow packets from ``source`` into a node."""
         node, after = self.evidence.view.nodes.get(node_id), self.evidence.rules.get(node_id)
         texts = (after.rules if after is not None else ()) or (node.rules if node is not None else ())
         return allow_command(texts, source, *ports, arrived=arrived)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
-        """Returns the fault of an overlay interface that is needed to reach an address."""
+        """Returns a known overlay interface fault that affects traffic to ``address``, or ``None``."""
         causes = (FaultCause.INTERFACE_DOWN, FaultCause.INTERFACE_TAKEN_OVER)
         return next((one for one in self.known_faults(*causes) if one.networks and one.address in ("", address)), None)
 
@@ -124,7 +131,7 @@ class Pair:
         """Yields the faults with the given causes that affect this path's nodes and networks."""
         names = {self.node(self.a), *((self.node(self.b),) if self.b is not None else ())}
         ids = {network.id for network in (*self.networks, *self.target.networks)}
-        for fault in self.rules:
+        for fault in self.passive_faults:
             if fault.cause not in causes or (fault.networks and not ids & fault.networks):
                 continue
             service = self.target.service.name if self.target.service is not None else ""
@@ -143,7 +150,7 @@ def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutco
 
 
 def unknown(name: str, why: str, *details: str) -> HopOutcome:
-    """Returns a hop that could not be tested, or is inconclusive after an earlier fault."""
+    """Returns the outcome for a hop that could not be tested, or is inconclusive after an earlier fault."""
     return TraceHop(name, HopResult.UNKNOWN, why, details), None
 
 
@@ -152,7 +159,7 @@ def failed(name: str, fault: NetworkFault, evidence: str = "", *details: str) ->
 
 
 def pairs_of(evidence: Evidence) -> list[Pair]:
-    """Returns all paths that were tested."""
+    """Returns a ``Pair`` for each tested combination of source replica, target replica and port."""
     rules, ports = faults(evidence.view), evidence.ports or (0,)
     targets: list[TraceEndpoint | None] = [*evidence.target.endpoints[:MAX_REPLICAS]] or [None]
     return [

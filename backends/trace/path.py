@@ -1,4 +1,4 @@
-"""Hops between the ends: virtual IPs, nodes, overlays and packet sizes."""
+"""Hop checks between source and target: virtual IPs, nodes, overlay networks and packet sizes."""
 
 from __future__ import annotations
 
@@ -19,35 +19,35 @@ _MAX_LOSS, _MIN_SAMPLES = 0.04, 50
 
 
 def check_virtual_ip(pair: Pair) -> HopOutcome:
-    """Checks the load balancer behind the target's name, if it has one."""
+    """Checks that the target service's virtual IP, if it has one, forwards connections to its tasks."""
     if not pair.networks:
-        return unknown(VIRTUAL, "needs a common network")
+        return unknown(VIRTUAL, "needs a shared network")
     if not pair.virtual:
-        return passed(VIRTUAL, "not needed: its tasks are called directly")
+        return passed(VIRTUAL, "not needed: its tasks are reached directly")
     address = pair.virtual[0]
     call = pair.evidence.connected.get((pair.a.name, address, pair.port))
     causes = (FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT)
     if known := next(pair.known_faults(*causes), None):
         return failed(VIRTUAL, known)
     if call is None:
-        return unknown(VIRTUAL, "could not be tried")
+        return unknown(VIRTUAL, "could not be tested")
     targets = plural(len(pair.target.endpoints), "running task")
     if call.result == "open":
-        return passed(VIRTUAL, f"{address} leads to {targets}", ms=call.ms)
+        return passed(VIRTUAL, f"{address} forwards to {targets}", ms=call.ms)
     direct = [
         one.result
         for (name, host, port), one in pair.evidence.connected.items()
         if name == pair.a.name and port == pair.port and host not in (*pair.virtual, LOOPBACK)
     ]
     if not direct or set(direct) != {"open"}:
-        return unknown(VIRTUAL, f"{address}: {call.result}; its tasks: {listing(sorted(set(direct))) or 'not tried'}")
+        return unknown(VIRTUAL, f"{address}: {call.result}; its tasks: {listing(sorted(set(direct))) or 'not tested'}")
     node = pair.node(pair.a)
     if lacking := next(pair.known_faults(FaultCause.KERNEL_MODULE), None):
-        return failed(VIRTUAL, lacking, f"{address}: {call.result}, while the tasks themselves answer")
+        return failed(VIRTUAL, lacking, f"{address}: {call.result}, while the tasks themselves respond")
     cause = FaultCause.VIP_WITHOUT_TASKS if call.result == "refused" else FaultCause.VIP_FORWARDING
     fault = pair.fault(
         cause,
-        f"The virtual address {address} of {pair.target.name} does not answer on {node}; its tasks do.",
+        f"The virtual IP {address} of {pair.target.name} does not respond on {node}, but its tasks do.",
         command_line("docker service update --endpoint-mode dnsrr", pair.target.name),
         "",
         f"{address}: {call.result}",
@@ -57,10 +57,10 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
-    """Returns why the source's node cannot reach another node at all, by default the target's.
+    """Returns a fault if the source's node cannot reach node ``id`` (by default, the target's node) at all.
 
-    Either that node is down, or only the source's node cannot reach it. The swarm takes half a minute to mark a node as
-    down.
+    Either node ``id`` is down, or it is unreachable only from the source's node. The swarm takes half a minute to mark
+    a node as down.
     """
     id = id or (pair.b.node_id if pair.b is not None else "")
     if id in ("", pair.a.node_id):
@@ -86,28 +86,33 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
     if ping is None or not (can_reach or id in view.nodes):
         responds_to_us = id in view.nodes or any(node == id for node, _ in view.networks)
         off = pair.fault(
-            FaultCause.NODE_DOWN, f"{b} is off, or cut off: neither {a} nor we reach it.", "", "", detail, node=b
+            FaultCause.NODE_DOWN,
+            f"{b} is down or disconnected: neither {a} nor dnet-tui can reach it.",
+            "",
+            "",
+            detail,
+            node=b,
         )
         return down if down or responds_to_us else off
-    if call.result == "silent":
-        message = f"Something drops all that {a} sends to {b}; {listing(can_reach) or 'we'} can reach it."
+    if call.result == "timed out":
+        message = f"All traffic from {a} to {b} is dropped; {listing(can_reach) or 'dnet-tui'} can reach it."
         fix = pair.allow_command(id, view.address(pair.a.node_id), f"{GOSSIP_PORT} tcp")
         return pair.fault(FaultCause.FIREWALL, message, fix, b, detail)
-    message = f"{a} finds no way to {b}, {address}: {call.result}."
+    message = f"{a} has no route to {b}, {address}: {call.result}."
     return pair.fault(
         FaultCause.NO_ROUTE,
         message,
         command_line("ip route get", address),
         a,
-        f"{listing(can_reach) or 'we'} can reach it",
+        f"{listing(can_reach) or 'dnet-tui'} can reach it",
         node=a,
     )
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
-    """Returns the fault for a node that advertises an address at which no other node reaches it.
+    """Returns a fault if no other node can reach a node at its advertised address.
 
-    An unrelated host may own that address; it then refuses connections but responds to ping.
+    An unrelated host may own that address; that host then refuses connections but responds to ping.
     """
     view, address = pair.evidence.view, pair.evidence.view.address(id)
     calls = {
@@ -126,9 +131,9 @@ def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
 
 
 def check_node(pair: Pair) -> HopOutcome:
-    """Checks the nodes of both ends."""
+    """Checks that the source's and the target's nodes are up and can reach each other."""
     if pair.b is None:
-        return unknown(NODE, "nothing of it runs")
+        return unknown(NODE, "the target is not running")
     if cut := unreachable_node_fault(pair):
         return failed(NODE, cut)
     names = list(dict.fromkeys((pair.node(pair.a), pair.node(pair.b))))
@@ -143,12 +148,12 @@ def check_node(pair: Pair) -> HopOutcome:
         for endpoint in (pair.a, pair.b)
         if endpoint.node_id not in pair.evidence.view.nodes and (name := pair.node(endpoint))
     ]:
-        return unknown(NODE, f"{listing(missing)} could not be looked into")
+        return unknown(NODE, f"{listing(missing)} could not be inspected")
     return passed(NODE, f"{listing(names)} are up, and so are their engines")
 
 
 def check_gossip(pair: Pair) -> HopOutcome:
-    """Checks that both nodes exchange gossip."""
+    """Checks that the source's and the target's nodes can exchange gossip (service discovery) on port 7946."""
     if not pair.cross_node or pair.b is None:
         return passed(GOSSIP, "not needed on one node")
     if known := next(pair.known_faults(FaultCause.GOSSIP_BLOCKED), None):
@@ -158,67 +163,69 @@ def check_gossip(pair: Pair) -> HopOutcome:
     if call is not None and call.result != "open" and _node_responds(pair):
         fault = pair.fault(
             FaultCause.GOSSIP_BLOCKED,
-            f"{a} does not reach port 7946 of {b}, by which nodes tell each other of names and addresses.",
-            pair.allow_command(pair.b.node_id, own, "7946 tcp", "7946 udp", arrived=call.result != "silent"),
+            f"{a} cannot reach port 7946 on {b}, which nodes use for service discovery.",
+            pair.allow_command(pair.b.node_id, own, "7946 tcp", "7946 udp", arrived=call.result != "timed out"),
             b,
             f"TCP 7946: {call.result}",
         )
         return failed(GOSSIP, fault)
     if call is not None and call.result != "open":
-        return unknown(GOSSIP, f"port {GOSSIP_PORT} of {b}: {call.result}, and so is all of it")
+        return unknown(GOSSIP, f"port {GOSSIP_PORT} on {b}: {call.result}; the whole node is unreachable")
     if not any(node in (pair.a.node_id, pair.b.node_id) for node, _ in pair.evidence.view.networks):
-        return unknown(GOSSIP, "their engines could not be asked")
-    return passed(GOSSIP, f"{a} and {b} list each other")
+        return unknown(GOSSIP, "their engines could not be queried")
+    return passed(GOSSIP, f"{a} and {b} list each other as peers")
 
 
 def _node_responds(pair: Pair) -> bool:
-    """Returns whether the target's node responds to a ping from the source's node."""
+    """Returns false if a ping from the source's node to the target's node failed; true if it worked or was not sent."""
     assert pair.b is not None
     host = pair.evidence.pinged.get((pair.node(pair.a), pair.evidence.view.address(pair.b.node_id), SMALL))
     return host is None or host.result == "ok"
 
 
 def check_vxlan(pair: Pair) -> HopOutcome:
-    """Checks that a small packet gets through."""
+    """Checks that a small ping from the source reaches the target, through the VXLAN tunnel if they are on different
+    nodes.
+    """
     if not pair.address or pair.b is None:
-        return unknown(VXLAN, "there is no way to try")
+        return unknown(VXLAN, "no path to test")
     ping = pair.evidence.ping(pair.a, pair.address)
+    if ping is None and not pair.cross_node:
+        return passed(VXLAN, "not needed on one node")
     if ping is None:
-        return unknown(VXLAN, "could not be tried in its network")
+        return unknown(VXLAN, "could not be tested from its namespace")
     stale = _stale(pair)
     if ping.result == "ok" and stale is not None:
-        return failed(VXLAN, stale, f"{pair.address} answers, but not for sure")
+        return failed(VXLAN, stale, f"{pair.address} responds, but not reliably")
     if ping.result == "ok" and ping.lost > ping.sent * _MAX_LOSS and ping.sent > _MIN_SAMPLES:
-        return failed(
-            VXLAN, _packet_loss_fault(pair, ping), f"{pair.address}: {ping.lost} of {ping.sent} packets are lost"
-        )
+        return failed(VXLAN, _packet_loss_fault(pair, ping), f"{pair.address}: {ping.lost} of {ping.sent} packets lost")
     if ping.result == "ok":
-        lost = f", but not {ping.lost} of {ping.sent}" if ping.lost else ""
+        lost = f", but {ping.lost} of {ping.sent} were lost" if ping.lost else ""
         return passed(
-            VXLAN, f"{pair.address} answers small packets{lost}" if pair.cross_node else "same node", ms=ping.ms
+            VXLAN, f"{pair.address} responds to small packets{lost}" if pair.cross_node else "same node", ms=ping.ms
         )
     if fault := stale or pair.overlay_interface_fault(pair.address):
         return failed(VXLAN, fault, f"{pair.address}: {ping.result}")
     if pair.networks and pair.networks[0].driver != "overlay" and pair.cross_node:
-        message = f"{pair.b.name} does not answer {pair.a.name} on {pair.networks[0].name}."
-        hint = "hypervisors and switches drop the hardware addresses of macvlan containers where they are not told"
+        message = f"{pair.b.name} does not respond to {pair.a.name} on {pair.networks[0].name}."
+        hint = "hypervisors and switches drop the MAC addresses of macvlan containers unless configured to allow them"
         return failed(VXLAN, pair.fault(FaultCause.NO_ANSWER, message, "", "", hint))
     if not pair.cross_node:
         if cut := next(pair.known_faults(FaultCause.INTERFACE_TAKEN_OVER), None):
             return failed(VXLAN, cut)
         if pair.networks and pair.networks[0].options.get("com.docker.network.bridge.enable_icc") == "false":
             name = pair.networks[0].name
-            message = f"{name} keeps its containers apart: it was made with enable_icc=false."
+            message = f"{name} isolates its containers: it was created with enable_icc=false."
             connect = (command_line("docker network connect", f"{name}-2", end.name) for end in (pair.a, pair.b))
             fix = "; ".join((command_line("docker network create", f"{name}-2"), *connect))
             return failed(VXLAN, pair.fault(FaultCause.FIREWALL, message, fix, pair.node(pair.a)))
-        message = f"{pair.b.name} does not answer {pair.a.name}, though both are on {pair.node(pair.a)}."
+        message = f"{pair.b.name} does not respond to {pair.a.name}, although both are on {pair.node(pair.a)}."
         return failed(VXLAN, pair.fault(FaultCause.FIREWALL, message, node=pair.node(pair.a)))
     return failed(VXLAN, _total_loss_fault(pair), f"{pair.address}: {ping.result}")
 
 
 def _stale(pair: Pair) -> NetworkFault | None:
-    """Returns what misdirects packets for the target: a duplicate address, or a stale entry on the source side."""
+    """Returns a fault if packets to the target are misrouted by a duplicate IP address or a stale ARP or FDB entry."""
     for fault in pair.known_faults(
         FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS
     ):
@@ -233,7 +240,7 @@ def _stale(pair: Pair) -> NetworkFault | None:
         return None
     return pair.fault(
         FaultCause.STALE_NEIGHBOUR,
-        f"{pair.a.name} remembers a wrong hardware address for {pair.address}, {pair.b.name}.",
+        f"{pair.a.name} has cached the wrong MAC address for {pair.address}, {pair.b.name}.",
         in_namespace(pair.a, "ip neigh flush all"),
         pair.node(pair.a),
         f"its neighbour entry is {actual_mac}, {pair.b.name} has {expected_mac}",
@@ -242,15 +249,16 @@ def _stale(pair: Pair) -> NetworkFault | None:
 
 
 def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
-    """Returns the cause of partial packet loss."""
     assert pair.b is not None
-    share = f"{100 * ping.lost / ping.sent:.0f} % of the packets"
-    message = f"{share} between {pair.a.name} and {pair.b.name} are lost: connections are slow, or break."
-    a, b = (pair.evidence.view.address(spot.node_id) for spot in (pair.a, pair.b))
+    share = f"{100 * ping.lost / ping.sent:.0f} % of packets"
+    message = f"{share} between {pair.a.name} and {pair.b.name} are lost: connections are slow or break."
+    a, b = (pair.evidence.view.address(end.node_id) for end in (pair.a, pair.b))
     for endpoint, sender in ((pair.b, a), (pair.a, b)):
         if fix := pair.allow_command(endpoint.node_id, sender, f"{pair.evidence.view.data_port} udp"):
             node = pair.node(endpoint)
-            return pair.fault(FaultCause.PACKET_LOSS, message, fix, node, "a rule there drops some", node=node)
+            return pair.fault(
+                FaultCause.PACKET_LOSS, message, fix, node, "a firewall rule drops some packets", node=node
+            )
     directions = ((pair.node(pair.a), _packet_counts(pair, a, b)), (pair.node(pair.b), _packet_counts(pair, b, a)))
     details = [
         f"{counts['sent']} left {node}, {counts['passed']} of them arrived"
@@ -261,7 +269,7 @@ def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
 
 
 def _total_loss_fault(pair: Pair) -> NetworkFault:
-    """Returns why packets between two nodes are lost, by comparing what left one with what reached the other."""
+    """Returns the cause of total packet loss between two nodes, by comparing the packets sent with those received."""
     assert pair.b is not None
     view, a, b = pair.evidence.view, pair.node(pair.a), pair.node(pair.b)
     address, own = view.address(pair.b.node_id), view.address(pair.a.node_id)
@@ -270,58 +278,58 @@ def _total_loss_fault(pair: Pair) -> NetworkFault:
     forward, reverse = _packet_counts(pair, own, address), _packet_counts(pair, address, own)
     if pair.a.node_id in pair.evidence.sniffed and not forward["sent"]:
         if fix := pair.allow_command(pair.a.node_id, own, f"{port} udp"):
-            message = f"A packet filter on {a} drops the VXLAN packets that it sends itself (UDP {port})."
+            message = f"The firewall on {a} drops its own outgoing VXLAN packets (UDP {port})."
             return pair.fault(FaultCause.VXLAN_BLOCKED, message, fix, a, node=a)
-        message = f"Packets from {pair.a.name} for {pair.b.name} do not leave {a}."
-        return pair.fault(FaultCause.NO_ANSWER, message, "", "", f"none for {address} was seen on its cards", node=a)
+        message = f"Packets from {pair.a.name} to {pair.b.name} do not leave {a}."
+        return pair.fault(FaultCause.NO_ANSWER, message, "", "", f"no packet for {address} left its interfaces", node=a)
     blocked, to = (forward, b) if not forward["passed"] or not reverse["sent"] else (reverse, a)
     id = pair.b.node_id if to == b else pair.a.node_id
     filtered = blocked["arrived"] > blocked["passed"]
     sender = own if to == b else address
     detail = f"{blocked['sent']} sent from {a if to == b else b}, {blocked['arrived']} seen on {to}, "
-    detail += f"{blocked['passed']} past its packet filter"
+    detail += f"{blocked['passed']} passed its firewall"
     if encrypted:
         errors = view.nodes[id].secrets if id in view.nodes else {}
         keys = errors.get("XfrmInNoStates", 0) or blocked["passed"]
-        lost = f"on {to}, which lacks their key" if keys else f"on the way to {to}"
+        lost = f"on {to}, which lacks the IPsec key" if keys else f"in transit to {to}"
         return pair.fault(
             FaultCause.ENCRYPTION,
             f"Encrypted packets from {a if to == b else b} are lost {lost}.",
             "systemctl restart docker" if keys else pair.allow_command(id, sender, "ESP", arrived=filtered),
             to,
             detail,
-            f"at least {keys} packets came without a known key"
+            f"at least {keys} packets arrived without a known key"
             if keys
             else "encrypted overlays need IP protocol 50 (ESP)",
         )
-    message = f"VXLAN packets from {a if to == b else b} do not arrive at {to} (UDP {port})."
+    message = f"VXLAN packets from {a if to == b else b} do not reach {to} (UDP {port})."
     if blocked["arrived"] and not blocked["passed"]:
-        message = f"A packet filter on {to} drops VXLAN packets from {a if to == b else b} (UDP {port})."
+        message = f"The firewall on {to} drops VXLAN packets from {a if to == b else b} (UDP {port})."
     fix = pair.allow_command(id, sender, f"{port} udp", arrived=filtered)
-    lost = "lost on the way: a firewall or the provider's network drops them" if not blocked["arrived"] else ""
+    lost = "lost in transit: a firewall or the provider's network drops them" if not blocked["arrived"] else ""
     return pair.fault(FaultCause.VXLAN_BLOCKED, message, fix, to, detail, lost)
 
 
 def _packet_counts(pair: Pair, sender: str, receiver: str) -> dict[str, int]:
-    """Counts overlay packets from one node to another: sent, arrived and passed."""
+    """Counts the captured overlay packets between two node addresses: sent, arrived, and passed by the firewall."""
     counts = {"sent": 0, "arrived": 0, "passed": 0}
     encrypted = any(network.encrypted for network in pair.networks)
     for sniffed in pair.evidence.sniffed.values():
-        for stage, source, target, inner, count in sniffed.heard:
+        for stage, source, target, inner, count in sniffed.packets:
             if (source, target) == (sender, receiver) and inner != "arp" and (inner == "encrypted") is encrypted:
                 counts[stage] += count
     return counts
 
 
 def check_size(pair: Pair) -> HopOutcome:
-    """Checks that a full-size packet gets through."""
+    """Checks that an MTU-sized ping from the source reaches the target."""
     if pair.b is not None and pair.a.id == pair.b.id:
-        return passed(SIZE, "it calls itself")
+        return passed(SIZE, "it connects to itself")
     small = pair.evidence.ping(pair.a, pair.address) if pair.address else None
     full = pair.evidence.ping(pair.a, pair.address, full_size=True) if pair.address else None
-    size = pair.evidence.size(pair.a, pair.address)
+    size = pair.evidence.route_mtu(pair.a, pair.address)
     if small is None or small.result != "ok" or full is None or pair.b is None:
-        return unknown(SIZE, "needs a way for small packets")
+        return unknown(SIZE, "small packets must pass first")
     if full.result == "ok":
         return passed(SIZE, f"{size} bytes pass", ms=full.ms)
     passing = [
@@ -331,17 +339,19 @@ def check_size(pair: Pair) -> HopOutcome:
     ]
     largest = max(passing, default=0)
     links = [
-        f"{link.name} of {pair.evidence.view.name(id)} takes {link.mtu} bytes"
+        f"{link.name} on {pair.evidence.view.name(id)} has an MTU of {link.mtu}"
         for id in dict.fromkeys((pair.a.node_id, pair.b.node_id))
         for link in pair.evidence.view.nodes.get(id, responses.NodeNetState()).interfaces
         if any(text.partition("/")[0] == pair.evidence.view.address(id) for text in link.addresses)
     ]
-    reported = f"{full.by} says that {full.mtu} would pass" if full.mtu else ""
+    reported = f"{full.by} reports an MTU of {full.mtu}" if full.mtu else ""
     network = pair.networks[0].name if pair.networks else "NETWORK"
     fault = pair.fault(
         FaultCause.MTU,
-        f"Packets of {size} bytes from {pair.a.name} do not reach {pair.b.name}, those of {largest} do: "
-        "connections open, and then hang.",
+        (
+            f"Packets of {size} bytes from {pair.a.name} do not reach {pair.b.name}, but {largest} bytes do: "
+            "connections open, then hang."
+        ),
         command_line(
             "docker network create -d overlay --opt", f"com.docker.network.driver.mtu={largest}", f"{network}-{largest}"
         ),

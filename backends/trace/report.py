@@ -21,7 +21,7 @@ class HopResult(StrEnum):
 
 
 class TraceVerdict(StrEnum):
-    """Whether A reaches B."""
+    """Whether the source of a network trace can reach the target."""
 
     REACHED = "reached"
     BLOCKED = "blocked"
@@ -30,13 +30,13 @@ class TraceVerdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class TraceHop:
-    """One step of a path, with the evidence for its result."""
+    """Result of one step of a network trace, such as the DNS lookup or the connection, with its evidence."""
 
     name: str
     result: HopResult
     evidence: str
     details: tuple[str, ...] = ()
-    """More lines of evidence."""
+    """Additional lines of evidence."""
     ms: float = 0.0
 
     def __post_init__(self) -> None:
@@ -46,7 +46,7 @@ class TraceHop:
 
 @dataclass(frozen=True, slots=True)
 class TracedPath:
-    """The path from one replica of A to one replica of B."""
+    """Trace result for the path from one source replica to one target replica."""
 
     source: str
     target: str
@@ -55,7 +55,7 @@ class TracedPath:
 
     @property
     def verdict(self) -> TraceVerdict:
-        """Returns the verdict derived from its hops."""
+        """Blocked if any hop failed, reached if the connection to the port succeeded, otherwise unknown."""
         if self.fault is not None or any(hop.result is HopResult.FAIL for hop in self.hops):
             return TraceVerdict.BLOCKED
         reached = any(hop.name == PORT and hop.result is HopResult.PASS for hop in self.hops)
@@ -64,16 +64,16 @@ class TracedPath:
 
 @dataclass(frozen=True, slots=True)
 class TraceReport:
-    """Result of one trace."""
+    """Result of a network trace: whether the source reaches the target, with the hops of each tested path."""
 
     source: str
     target: str
-    """As the user specified it, including the port."""
+    """The target as the user specified it, including the port."""
     message: str
     paths: tuple[TracedPath, ...] = ()
-    """The reported path comes first."""
+    """All tested paths, worst first."""
     also: str = ""
-    """What else is affected."""
+    """Summary of other affected services and of the working paths."""
     seconds: float = 0.0
     nodes: tuple[NodeAccess, ...] = ()
     """How each node was accessed, or why it could not be."""
@@ -81,7 +81,7 @@ class TraceReport:
 
     @property
     def first(self) -> TracedPath:
-        """Returns the path that is reported."""
+        """The worst path, whose hops and fault the report shows."""
         return self.paths[0] if self.paths else TracedPath(self.source, self.target, ())
 
     @property
@@ -95,11 +95,11 @@ class TraceReport:
 
     @property
     def fault(self) -> NetworkFault | None:
-        """Returns the fault of the reported path."""
+        """The fault of the worst path; ``None`` if no fault was found."""
         return self.first.fault
 
     def record(self) -> dict[str, Any]:
-        """Returns the report for JSON output."""
+        """Returns the report as a dictionary for JSON output."""
         fault = self.fault
         where = fault.where if fault is not None else FaultLocation("", self.first.source, self.first.target)
         return {
@@ -115,4 +115,7 @@ class TraceReport:
             ],
             "also": self.also,
             "seconds": round(self.seconds, 2),
+            "message": self.message,
+            "fix": fault.fix if fault is not None else "",
+            "fix_on": fault.fix_on if fault is not None else "",
         }

@@ -1,4 +1,4 @@
-"""Runs a trace between two ends and returns its report."""
+"""Entry point of a network trace, which tests whether a source can reach a target."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from backends.trace.report import TraceReport
 
 
 async def trace(cluster: Cluster, source: Key, target: Key | str, port: int = 0, protocol: str = "tcp") -> TraceReport:
-    """Finds out whether ``source`` reaches ``target``.
+    """Tests whether ``source`` can reach ``target`` over the network, and reports the result of each hop.
 
     The target is a swarm object, an external address or, if empty, a published port on every node. Hops that cannot be
-    tested are unknown. Raises ``LookupError`` with a message if an end no longer exists.
+    tested are reported as unknown. Raises ``LookupError`` if the source or the target no longer exists.
     """
     started, snapshot = time.monotonic(), cluster.snapshot
     if target == "":

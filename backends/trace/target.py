@@ -1,4 +1,4 @@
-"""Hops at the target: its tasks, its port and its listener."""
+"""Hop checks at the target: its tasks, its port and its listening socket."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from backends.model import Task
 from backends.quoting import command_line
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.state.wording import count_of, listing
 from backends.trace.ends import STARTING_STATES
 from backends.trace.evidence import LOOPBACK
 from backends.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
@@ -22,7 +22,7 @@ TASK, LISTENER = "task", "listener"
 #: Seconds for which a task may be starting before its health check counts as the cause.
 _STARTING = 15.0
 #: Verb for each iptables target.
-_RULE_VERBS = {"DROP": "drops", "REJECT": "refuses", "REDIRECT": "redirects", "DNAT": "redirects"}
+_RULE_VERBS = {"DROP": "drops", "REJECT": "rejects", "REDIRECT": "redirects", "DNAT": "redirects"}
 
 
 def check_task(pair: Pair) -> HopOutcome:
@@ -31,9 +31,9 @@ def check_task(pair: Pair) -> HopOutcome:
     if service is None:
         if pair.b is None:
             return failed(
-                TASK, pair.fault(FaultCause.NO_RUNNING_TASK, f"{pair.target.name} does not run.", *_start(pair))
+                TASK, pair.fault(FaultCause.NO_RUNNING_TASK, f"{pair.target.name} is not running.", *_start(pair))
             )
-        return passed(TASK, f"it runs on {pair.node(pair.b)}")
+        return passed(TASK, f"running on {pair.node(pair.b)}")
     tasks = [task for task in index.tasks_of(service.id) if task.desired_state == "running" or task.state == "running"]
     waiting = [task for task in tasks if task.state == "starting" and _has_health_check(pair, task)]
     late = [task for task in waiting if pair.evidence.view.age(task) > _STARTING]
@@ -42,7 +42,7 @@ def check_task(pair: Pair) -> HopOutcome:
         name, node = index.task_name(unhealthy), pair.evidence.view.name(unhealthy.node_id)
         fault = pair.fault(
             FaultCause.NOT_HEALTHY_YET,
-            f"{name} runs, but its health check has not passed: until then no name leads to it.",
+            f"{name} is running, but its health check has not passed yet: until then it is not in DNS.",
             command_line("docker inspect -f", "{{json .State.Health}}", unhealthy.container_id[:12]),
             node,
             f"{name} is starting on {node}",
@@ -51,7 +51,8 @@ def check_task(pair: Pair) -> HopOutcome:
         return failed(TASK, fault)
     if pair.b is not None:
         desired = [task for task in tasks if task.desired_state == "running"]
-        return passed(TASK, f"{len(pair.target.endpoints)} of {len(desired)} run; {pair.b.name} on {pair.node(pair.b)}")
+        running = count_of(len(pair.target.endpoints), len(desired), "running")
+        return passed(TASK, f"{running}; {pair.b.name} on {pair.node(pair.b)}")
     health = services_health(pair.snapshot, time.time()).get(service.id)
     stuck = [task for task in tasks if task.state in ("new", "pending")]
     if stuck and (known := next(pair.known_faults(FaultCause.SUBNET_OVERLAP, FaultCause.NO_ADDRESSES), None)):
@@ -61,22 +62,24 @@ def check_task(pair: Pair) -> HopOutcome:
     }
     if down:
         name = pair.evidence.view.name(next(iter(down)))
-        return failed(TASK, pair.fault(FaultCause.NODE_DOWN, f"{name} is down, and {service.name} with it.", node=name))
+        return failed(
+            TASK, pair.fault(FaultCause.NODE_DOWN, f"{name} is down, so {service.name} is down too.", node=name)
+        )
     if starting := next((task for task in tasks if task.state in STARTING_STATES), None):
         if cut := unreachable_node_fault(pair, starting.node_id):
             return failed(TASK, cut)
         name, node = index.task_name(starting), pair.evidence.view.name(starting.node_id)
         message = (
-            f"{name} has been {starting.state} on {node} for {pair.evidence.view.age(starting):.0f} s, "
-            "and does not run yet."
+            f"{name} has been {starting.state} on {node} for {pair.evidence.view.age(starting):.0f} s and is not "
+            "running yet."
         )
         fix = "journalctl -u docker --since -5min"
         return failed(
-            TASK, pair.fault(FaultCause.NO_RUNNING_TASK, message, fix, node, ":doctor examines that node", node=node)
+            TASK, pair.fault(FaultCause.NO_RUNNING_TASK, message, fix, node, ":doctor checks that node", node=node)
         )
     fault = pair.fault(
         FaultCause.NO_RUNNING_TASK,
-        f"No task of {service.name} runs{f': {health.reason}' if health is not None and health.reason else ''}.",
+        f"{service.name} has no running task{f': {health.reason}' if health is not None and health.reason else ''}.",
         command_line("docker service scale", f"{service.name}=1")
         if not service.replicas
         else command_line("docker service logs", service.name),
@@ -95,7 +98,7 @@ def _has_health_check(pair: Pair, task: Task) -> bool:
 
 
 def _start(pair: Pair) -> tuple[str, str]:
-    """Returns the command that starts a container, and the node that it is on."""
+    """Returns the ``docker start`` command for the target container, and the name of the node to run it on."""
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
     return (
         (command_line("docker start", container.name), pair.evidence.view.name(container.node_id))
@@ -109,34 +112,33 @@ def _last_error(tasks: list[Task]) -> str:
 
 
 def check_port(pair: Pair) -> HopOutcome:
-    """Checks the connection itself."""
     call = pair.connection
     if call is None or not pair.port:
-        return unknown(PORT, "no port is known" if not pair.port else "could not be tried from its network")
+        return unknown(PORT, "port unknown" if not pair.port else "could not be tested from its namespace")
     where, protocol = f"{pair.address}:{pair.port}", pair.evidence.protocol.upper()
     if call.result == "open":
-        return passed(PORT, f"{protocol} {where} answers", ms=call.ms)
+        return passed(PORT, f"{protocol} {where} responds", ms=call.ms)
     if call.result == "refused":
         if (fault := _container_firewall_fault(pair)) is not None:
-            return failed(PORT, fault, f"{where} refuses")
-        return unknown(PORT, f"{where} refuses, which the listener explains")
+            return failed(PORT, fault, f"{where} refuses connections")
+        return unknown(PORT, f"{where} refuses connections; see the listener hop")
     if "reset" in call.result:
         assert pair.b is not None  # else there is no address to call
-        message = f"{pair.b.name} takes connections to port {pair.port}, and ends them at once."
+        message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
         fault = pair.fault(
             FaultCause.NO_ANSWER, message, command_line("docker logs --tail 50", pair.b.id[:12]), pair.node(pair.b)
         )
         return failed(PORT, fault, f"{where}: {call.result}")
     ping = pair.evidence.ping(pair.a, pair.address)
-    if protocol == "UDP" and call.result == "silent":
+    if protocol == "UDP" and call.result == "timed out":
         if ping is not None and ping.result == "ok" and pair.inside is not None and _listeners(pair.inside, pair):
-            return passed(PORT, f"UDP {where} takes packets; it answers no empty one")
-        return unknown(PORT, f"{where} is silent, as many UDP services are to an empty packet")
+            return passed(PORT, f"UDP {where} accepts packets; it does not respond to empty ones")
+        return unknown(PORT, f"{where} does not respond, which is common for UDP services given an empty packet")
     if ping is None or ping.result != "ok":
-        return unknown(PORT, f"{where}: {call.result}; follows from the hops before")
+        return unknown(PORT, f"{where}: {call.result}; caused by an earlier hop")
     if _frozen(pair):
-        return unknown(PORT, f"{where} is silent, which the listener explains")
-    return failed(PORT, _timeout_fault(pair), f"{where} is silent, though packets of other kinds arrive")
+        return unknown(PORT, f"{where} timed out; see the listener hop")
+    return failed(PORT, _timeout_fault(pair), f"{where} timed out, although other kinds of packets arrive")
 
 
 def _timeout_fault(pair: Pair) -> NetworkFault:
@@ -152,33 +154,33 @@ def _timeout_fault(pair: Pair) -> NetworkFault:
         interface = next((one for one in pair.evidence.view.nodes[pair.a.node_id].interfaces if one.driver), None)
         return pair.fault(
             FaultCause.CHECKSUM_OFFLOAD,
-            f"TCP packets from {pair.node(pair.a)} are dropped on {node} as damaged; others arrive.",
+            f"TCP packets from {pair.node(pair.a)} are dropped on {node} as corrupt; other packets arrive.",
             command_line(
                 "ethtool -K", interface.name if interface is not None else "eth0", "tx-checksum-ip-generic", "off"
             ),
             pair.node(pair.a),
-            f"{errors} packets with a wrong checksum in {pair.b.name}",
-            "the card, or the virtual one of a hypervisor, computes checksums of VXLAN packets wrongly",
+            f"{errors} packets with a bad checksum in {pair.b.name}",
+            "the NIC, or a hypervisor's virtual NIC, miscalculates the checksums of VXLAN packets",
         )
     return pair.fault(
         FaultCause.FIREWALL,
-        f"Something drops what {pair.a.name} sends to port {pair.port} of {pair.b.name}; a ping passes.",
+        f"Traffic from {pair.a.name} to port {pair.port} of {pair.b.name} is dropped, but ping works.",
         "",
         "",
-        "no rule that does so was found on either node",
+        "no matching firewall rule was found on either node",
     )
 
 
 def _counts(sniffed: responses.SniffResult | None, kind: str, pair: Pair) -> dict[str, int]:
-    """Returns how many packets of a kind to the target were sent, arrived and passed."""
+    """Counts the captured packets of protocol ``kind`` to the target: sent, arrived, and passed by the firewall."""
     ends = f"{kind} {pair.a.addresses.get(pair.networks[0].id) if pair.networks else ''} {pair.address}"
     return {
-        stage: count for stage, _, _, inner, count in (sniffed.heard if sniffed is not None else ()) if inner == ends
+        stage: count for stage, _, _, inner, count in (sniffed.packets if sniffed is not None else ()) if inner == ends
     }
 
 
 def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
-    """Returns the fault for a rule in either container that drops or redirects the port, if packets matched it.
+    """Returns a fault if a firewall rule in the source or target container blocked or redirected the test packets.
 
     Docker's own rules for published ports are ignored.
     """
@@ -195,18 +197,20 @@ def _container_firewall_fault(pair: Pair) -> NetworkFault | None:
                 node = pair.node(endpoint)
                 return pair.fault(
                     FaultCause.FIREWALL,
-                    f"A packet filter in {endpoint.name} {does} what "
-                    f"{'comes' if endpoint is pair.b else 'goes'} to port {pair.port}.",
+                    (
+                        f"A firewall rule in {endpoint.name} {does} "
+                        f"{'incoming' if endpoint is pair.b else 'outgoing'} traffic to port {pair.port}."
+                    ),
                     in_namespace(endpoint, delete_rule(table, chain, rest)),
                     node,
-                    f"{packets} packets met it while this was tried",
+                    f"{packets} packets matched it during the test",
                     node=node,
                 )
     return None
 
 
 def _frozen(pair: Pair) -> bool:
-    """Returns whether the listener accepts nothing: its backlog stays full, or all its processes are stopped."""
+    """Returns whether the target accepts no connections: its processes are stopped or its accept queue is stuck."""
     after = pair.evidence.after.get(pair.b.id) if pair.b is not None else None
     inside = after if after is not None and after.interfaces else pair.inside
     return inside is not None and (inside.stopped or any(one.waiting for one in _listeners(inside, pair)))
@@ -218,10 +222,12 @@ def _listeners(inside: responses.ContainerNetState, pair: Pair) -> list[response
 
 
 def check_listener(pair: Pair) -> HopOutcome:
-    """Checks what listens in the target."""
+    """Checks that a process in the target container listens on the port, at an address that the source can reach."""
     target = pair.inside
     if pair.b is None or target is None:
-        return unknown(LISTENER, "could not be read in its container" if pair.b is not None else "nothing of it runs")
+        return unknown(
+            LISTENER, "could not inspect its container" if pair.b is not None else "the target is not running"
+        )
     name, node = pair.b.name, pair.node(pair.b)
     if _frozen(pair):
         return failed(LISTENER, _frozen_fault(pair))
@@ -231,14 +237,14 @@ def check_listener(pair: Pair) -> HopOutcome:
         return failed(LISTENER, _refused_fault(pair, usable))
     if usable:
         listener = usable[0]
-        return passed(LISTENER, f"{listener.process or 'a program'} listens on {_format_socket(listener)} in {name}")
+        return passed(LISTENER, f"{listener.process or 'a process'} listens on {_format_socket(listener)} in {name}")
     if listeners:
         fault = pair.fault(
             FaultCause.LISTENS_ON_LOOPBACK,
-            f"{listeners[0].process or 'The program'} in {name} listens on {_format_socket(listeners[0])} only.",
+            f"{listeners[0].process or 'The process'} in {name} listens on {_format_socket(listeners[0])} only.",
             "",
             node,
-            "nobody outside of the container is heard there: it has to listen on 0.0.0.0",
+            "it accepts no connections from outside the container: it must listen on 0.0.0.0",
             node=node,
         )
         return failed(LISTENER, fault)
@@ -251,7 +257,10 @@ def check_listener(pair: Pair) -> HopOutcome:
             ports = [f"{'UDP' if pair.evidence.protocol == 'tcp' else 'TCP'} {pair.port}", *ports]
         fault = pair.fault(
             FaultCause.WRONG_PORT,
-            f"Nobody listens on {pair.evidence.protocol.upper()} port {pair.port} in {name}, but on {listing(ports)}.",
+            (
+                f"Nothing listens on {pair.evidence.protocol.upper()} port {pair.port} in {name}, "
+                f"only on {listing(ports)}."
+            ),
             _republish(pair, others[0][1]) if not others[0][0] else "",
             "",
             node=node,
@@ -259,48 +268,49 @@ def check_listener(pair: Pair) -> HopOutcome:
         return failed(LISTENER, fault)
     age_note = f"; it started {target.seconds:.0f} s ago" if target.seconds < 60 else ""
     what = f"on port {pair.port} " if pair.port else ""
-    message = f"Nobody listens {what}in {name}{age_note}."
+    message = f"Nothing listens {what}in {name}{age_note}."
     fix = command_line("docker logs", pair.b.id[:12])
     return failed(LISTENER, pair.fault(FaultCause.NOT_LISTENING, message, fix, node, node=node))
 
 
 def _frozen_fault(pair: Pair) -> NetworkFault:
-    """Returns the fault for a listener that accepts nothing because its processes are stopped or busy."""
+    """Returns the fault for a listener that accepts no connections because its processes are stopped or busy."""
     assert pair.b is not None
     name, node, id = pair.b.name, pair.node(pair.b), pair.b.id[:12]
     after = pair.evidence.after.get(pair.b.id)
     if (after is not None and after.stopped) or (pair.inside is not None and pair.inside.stopped):
-        message = f"{name} is frozen: it takes connections, and never answers them."
+        message = f"{name} is frozen: connections open, but it never responds."
         fix = command_line("docker unpause", id) + command_line(" || docker kill -s CONT", id)
         return pair.fault(FaultCause.PROCESS_FROZEN, message, fix, node, node=node)
     what = "reads no packets" if pair.evidence.protocol == "udp" else "accepts no connections"
-    message = f"The program in {name} {what}: those that came wait in its queue."
+    message = f"The process in {name} {what}: they are waiting in its queue."
     return pair.fault(FaultCause.PROCESS_FROZEN, message, command_line("docker logs --tail 50", id), node, node=node)
 
 
 def _refused_fault(pair: Pair, listeners: list[responses.Socket]) -> NetworkFault:
     """Returns why a connection is refused although the port has a listener."""
     assert pair.b is not None
-    name, node, program = pair.b.name, pair.node(pair.b), listeners[0].process or "The program"
+    name, node, program = pair.b.name, pair.node(pair.b), listeners[0].process or "The process"
     own = pair.evidence.connected.get((pair.b.name, LOOPBACK, pair.port))
     if all(":" in one.local for one in listeners) and own is not None and own.result == "refused":
-        message = f"{program} in {name} listens on IPv6 alone, and is called by IPv4."
-        return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it has to listen on 0.0.0.0 too", node=node)
+        message = f"{program} in {name} listens on IPv6 only, but the client uses IPv4."
+        return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it must listen on 0.0.0.0 too", node=node)
     if all(one.local not in ("0.0.0.0", "::", pair.address) for one in listeners):
         message = (
             f"{program} in {name} listens on {listing([_format_socket(one) for one in listeners])} only, "
             f"not on {pair.address}."
         )
-        hint = "it has to listen on 0.0.0.0 to be heard on all of its networks"
+        hint = "it must listen on 0.0.0.0 to be reachable on all its networks"
         return pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", node, hint, node=node)
     message = (
-        f"{pair.address}:{pair.port} refuses, though {program} listens there: it has just begun, or a rule refuses."
+        f"{pair.address}:{pair.port} refuses connections although {program} listens there: it has just started, "
+        "or a rule rejects them."
     )
     return pair.fault(FaultCause.NO_ANSWER, message, "", node, node=node)
 
 
 def _republish(pair: Pair, port: int) -> str:
-    """Returns the command that sends a published port to the right one."""
+    """Returns the command that points the service's published port at container port ``port``; empty if unpublished."""
     service = pair.target.service
     published_port = (
         next((one for one in service.ports if one.target == pair.port), None) if service is not None else None

@@ -1,1 +1,1 @@
-"""Traffic between containers: connections read by the node watchers, paired and named."""
+"""Works out which containers talk to each other, from the sockets that the watcher on each node reports."""

@@ -1,4 +1,4 @@
-"""Sockets reported by the node watchers, by node and container."""
+"""Stores the sockets that the monitoring process on each node reports, by node and container."""
 
 from __future__ import annotations
 
@@ -30,35 +30,35 @@ _TIME_WAIT = 6
 
 
 class ConnectionTable:
-    """Connections of the last few minutes; with ``names``, external addresses are shown by name."""
+    """Connections seen in the last few minutes. If ``names`` is given, external addresses are shown as host names."""
 
     def __init__(self, names: OutsideNames | None = None) -> None:
         self.names = names
         self._tables: dict[tuple[str, str], ContainerSockets] = {}
         self._orders: dict[str, str] = {}
-        """Byte order of each node's addresses."""
+        """By node ID, the byte order of the hexadecimal IP addresses in the node's ``/proc/net`` tables."""
         self._since: dict[str, float] = {}
-        """Since when each node has been read without interruption."""
+        """By node ID, the time since which the node has been monitored without interruption."""
         self._read: dict[str, float] = {}
-        """When each node was last read."""
+        """Time of each node's last report."""
         self._problems: dict[str, str] = {}
         self._counted: deque[tuple[float, int, int]] = deque()
-        """(time, opened, accepted) of TCP connections that the kernels counted between two reports."""
+        """(time, opened, accepted): the kernel's TCP connection counts for each interval between two reports."""
         self._revision = 0
         self._latest = self._purged_at = 0.0
         self._cache: tuple[Memo[Traffic], Memo[Traffic]] = (Memo(), Memo())
 
     def start_node(self, node_id: str, hello: Hello) -> None:
-        """Records which watcher reads a node, and what it cannot see there."""
+        """Handles the first message of a node's watcher: records the byte order, or why sockets cannot be read."""
         self._orders[node_id] = hello.order
         self._problems.pop(node_id, None)
         if hello.by != "python":
-            self._problems[node_id] = "connections are read with Python: install python3 there"
+            self._problems[node_id] = "reading connections requires Python: install python3 there"
         elif hello.hidden:
-            self._problems[node_id] = "its /proc hides the processes of others (hidepid): connect as root"
+            self._problems[node_id] = "its /proc hides other users' processes (hidepid): connect as root"
 
     def add_report(self, node_id: str, report: TrafficReport, now: float) -> None:
-        """Adds a report; ``now`` is in seconds since the epoch."""
+        """Applies the socket changes that a node's watcher reported. ``now`` is in seconds since the epoch."""
         last = self._read.get(node_id, now)
         paused = now - last > _TIME_WAIT_SECONDS + report.every
         if paused:
@@ -88,9 +88,9 @@ class ConnectionTable:
             self._purge(now)
 
     def lost(self, node_id: str, problem: str = "") -> None:
-        """Records that a node is no longer read; its open connections may have closed.
+        """Records that a node is no longer monitored, so its open connections may have closed.
 
-        ``problem`` is a sentence fragment; without one, the node has left.
+        ``problem`` is the reason as a sentence fragment; empty means that the node has left.
         """
         for (table_node, _), table in self._tables.items():
             if table_node == node_id:
@@ -104,17 +104,17 @@ class ConnectionTable:
         self._revision += 1
 
     def resume(self, now: float) -> None:
-        """Records that reading has resumed; nothing is known about a long pause before it."""
+        """Records that monitoring has resumed. After a long pause, the traffic during the pause is unknown."""
         if now - self._latest > _TIME_WAIT_SECONDS:
             self._since.clear()
             self._revision += 1
 
     def awaits(self, node_id: str) -> bool:
-        """Returns whether a node has neither been read nor been found unreadable yet."""
+        """Returns whether a node's first report is still pending."""
         return node_id not in self._since and node_id not in self._problems
 
     def traffic(self, snapshot: Snapshot, now: float, *, tasks: bool = False) -> Traffic:
-        """Returns the current traffic by service and standalone container; with ``tasks``, by task."""
+        """Returns the connections grouped by service and standalone container or, with ``tasks``, by task."""
         s = snapshot
         inputs = (s.tasks, s.containers, s.services, s.networks, s.nodes, s.links, s.engine)
         revision = self._revision + (self.names.resolved_count if self.names else 0)
@@ -155,7 +155,7 @@ class ConnectionTable:
                 yield node.id, skip_reason(node, snapshot) or NO_RESPONSE_YET
             elif link is not None and link.state is LinkState.DENIED and node.id in nameless - self._problems.keys():
                 # Service containers still get their names from the tasks.
-                yield node.id, f"some of its containers are not known. {link.problem} {link.hint}".strip()
+                yield node.id, f"some of its containers are unknown. {link.problem} {link.hint}".strip()
         yield from self._problems.items()
 
     def _purge(self, now: float) -> None:
@@ -205,7 +205,7 @@ def _socket(text: str, order: str) -> tuple[str, int]:
 
 @lru_cache(maxsize=16384)
 def _address(text: str, order: str) -> str:
-    """Parses an address made of 32-bit words in the node's byte order."""
+    """Parses a hexadecimal IP address from ``/proc/net/tcp``; ``order`` is the node's byte order."""
     data = bytes.fromhex(text)
     if order == "little":
         data = b"".join(data[at : at + 4][::-1] for at in range(0, len(data), 4))

@@ -11,7 +11,7 @@ class Via(StrEnum):
     """How a connection reached its target."""
 
     TASK = "task"
-    """The target's own address."""
+    """The client connected directly to the target's own IP address."""
     VIP = "vip"
     """The virtual IP of a service."""
     MESH = "mesh"
@@ -23,7 +23,7 @@ class Via(StrEnum):
 
 
 class Party(Value, frozen=True, kw_only=True):
-    """One side of a connection: a swarm object or an external address."""
+    """Client or server of a connection: a swarm object or an external address."""
 
     key: Key | None = None
     """Service, task, container or node; ``None`` if external."""
@@ -34,7 +34,7 @@ class Party(Value, frozen=True, kw_only=True):
 
 
 class Flow(Value, frozen=True, kw_only=True):
-    """Connections from one party to a port of another."""
+    """All connections from one client (``caller``) to one port of a server (``called``), with their counts."""
 
     caller: Party
     called: Party
@@ -61,31 +61,31 @@ class ListeningPort(Value, frozen=True, kw_only=True):
 
     @property
     def loopback(self) -> bool:
-        """Whether it listens on loopback only, so that no other container can reach it."""
+        """Whether the port is bound only to loopback addresses, so that no other container can reach it."""
         return all(map(is_loopback, self.addresses))
 
     @property
     def where(self) -> str:
-        """``all its addresses``, ``127.0.0.1 only``, ``10.0.1.6 only``."""
+        """The bound address as display text: ``all its addresses``, ``127.0.0.1 only`` or ``10.0.1.6 only``."""
         everywhere = not {"0.0.0.0", "::"}.isdisjoint(self.addresses)
         return "all its addresses" if everywhere else f"{', '.join(self.addresses)} only"
 
 
-NO_RESPONSE_YET = "it has not answered yet"
+NO_RESPONSE_YET = "no response yet"
 
 
 class Traffic(Value, frozen=True, kw_only=True):
     """Snapshot of all known connections."""
 
     since: float = 0.0
-    """Since when all connections of the readable nodes are known, in seconds since the epoch; 0 if none is read."""
+    """Start of uninterrupted monitoring of all accessible nodes, in seconds since the epoch; 0 if none is monitored."""
     flows: tuple[Flow, ...] = ()
-    """Sorted by number of connections, descending."""
+    """Connections grouped by client, server and port; the groups with the most connections come first."""
     listeners: tuple[ListeningPort, ...] = ()
     unattributed: int = 0
     """Number of connections that could not be attributed to a flow."""
     missing: tuple[tuple[str, str], ...] = ()
-    """(node ID, reason as a sentence fragment) for nodes whose connections are not read.
+    """(node ID, reason as a sentence fragment) for each node whose connections are not monitored.
 
     The reason is ``NO_RESPONSE_YET`` while the first report is pending.
     """

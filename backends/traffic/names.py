@@ -20,14 +20,16 @@ def resolve(address: str) -> str:
 
 
 class OutsideNames:
-    """Resolves each address once on a background thread, which calls ``on_resolved`` after each lookup."""
+    """Cache of reverse DNS names for external IP addresses.
+
+    Each address is looked up once on a background thread, which calls ``on_resolved`` after each lookup.
+    """
 
     def __init__(self, lookup: Callable[[str], str], on_resolved: Callable[[], None]) -> None:
         self._lookup, self._on_resolved = lookup, on_resolved
         self._names: dict[str, str] = {}
         self._waiting: SimpleQueue[str] = SimpleQueue()
         self.resolved_count = 0
-        """Number of finished lookups."""
 
     @property
     def complete(self) -> bool:
@@ -35,7 +37,7 @@ class OutsideNames:
         return self.resolved_count == len(self._names)
 
     def of(self, address: str) -> str:
-        """Returns the name of an address, or the address while it is pending or has none."""
+        """Returns the host name of an address, or the address itself if the lookup is pending or failed."""
         if address not in self._names and len(self._names) < MAX_LOOKUPS:
             if not self._names:
                 threading.Thread(target=self._work, name="names of addresses", daemon=True).start()

@@ -25,24 +25,27 @@ _Subnets = Mapping[str, Sequence[tuple[IPv4Network | IPv6Network, Network]]]
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Member:
-    """A container, or a node itself (empty ``id``). There is exactly one instance for each."""
+    """A container or node that owns sockets; ``id`` is empty for a node.
+
+    Each container or node is represented by a single instance.
+    """
 
     id: str
-    """Short ID, as in watcher reports."""
+    """Short container ID; empty for a node."""
     node_id: str
     group: str
-    """ID of its service, or else its own ID."""
+    """ID of the container's service or, if there is no service, of the container or node itself."""
     party: Party
     key: Key
-    """Key of the container, of its task if only that is known, or of the node."""
+    """Key of the container or node. If a container is known only through its task, the task's key."""
 
 
 class Owner(NamedTuple):
-    """Owner of an address; all fields are empty for an external host."""
+    """The container, node or service that an IP address belongs to. All fields are ``None`` for an external host."""
 
     member: Member | None = None
     service: Service | None = None
-    """Service whose virtual IP it is."""
+    """The service, if the address is its virtual IP."""
     network: Network | None = None
     """Network that the address belongs to."""
 
@@ -57,20 +60,21 @@ class FlowTarget(NamedTuple):
 
     party: Party
     group: str
-    """As in ``Member``; empty if external."""
+    """ID of the destination's service, or else of its container or node; empty for an external host."""
     port: int
     """Port that the server listens on."""
     via: Via
     network: str
     """Name of the network; empty if unknown."""
     no_listener: bool = False
-    """Whether no listener is known there, so the port may be a client's source port."""
+    """True if no listener is known at this address, so the port may be a client's source port."""
 
 
 class Owners:
-    """Address lookups for one snapshot.
+    """Maps IP addresses and published ports to the containers, services and nodes that own them in one snapshot.
 
-    With ``tasks``, parties are tasks rather than services. ``name_of`` names external addresses.
+    With ``tasks``, connections are attributed to tasks rather than services. ``name_of`` returns the host name of an
+    external address.
     """
 
     def __init__(self, snapshot: Snapshot, *, tasks: bool = False, name_of: Callable[[str], str] = str) -> None:
@@ -92,7 +96,7 @@ class Owners:
         self._owners: dict[tuple[str, str], Owner] = {}
 
     def member(self, node_id: str, id: str) -> Member | None:
-        """Returns a container by its short ID, or the node itself; ``None`` if unknown."""
+        """Returns the container with short ID ``id``, or the node itself if ``id`` is empty; ``None`` if unknown."""
         if (node_id, id) not in self._members:
             key = Key(Kind.NODE, node_id)
             node = Member("", node_id, node_id, Party(key=key, name=self._snapshot.node_name(node_id)), key)
@@ -100,11 +104,11 @@ class Owners:
         return self._members[node_id, id]
 
     def outside(self, address: str) -> Party:
-        """Returns the party for an external address."""
+        """Returns the ``Party`` (client or server) for an IP address outside the swarm, with its host name."""
         return Party(name=self._name_of(address), address=address)
 
     def service(self, service_id: str, name: str = "") -> Party:
-        """Returns a service as a party; ``name`` is for one that is not listed."""
+        """Returns the ``Party`` (client or server) for a service; ``name`` is the fallback for an unknown service."""
         service = self._snapshot.services.get(service_id)
         return Party(key=Key(Kind.SERVICE, service_id), name=service.name if service else name or service_id[:12])
 
@@ -167,13 +171,16 @@ class Owners:
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
     def called(self, service_id: str, node_id: str = "") -> Party:
-        """Returns the party that serves a service, optionally on one node: its task if there is only one."""
+        """Returns the server to show for a connection to a service: its only task's ``Party``, else the service's.
+
+        With ``node_id``, only tasks on that node count.
+        """
         tasks = [t for t in self._relations.tasks_of(service_id) if not t.is_over and node_id in ("", t.node_id)]
         member = self._member_of(tasks[0]) if len(tasks) == 1 else None
         return member.party if member else self.service(service_id)
 
     def published(self, node_id: str, port: int, protocol: str) -> FlowTarget | None:
-        """Returns the target of a published port on a node."""
+        """Returns the service or container to which a node forwards a published port; ``None`` if not published."""
         for publication in self._ports.get((port, protocol), ()):
             if publication.mode == "ingress":
                 return FlowTarget(
@@ -198,7 +205,7 @@ class Owners:
         return network is None or network.is_swarm
 
     def callers(self, balancer: Owner, address: str) -> set[Member]:
-        """Returns the possible clients behind a load balancer's address: containers on its network and node."""
+        """Returns the containers that may be clients of a load balancer, i.e. those on the same network and node."""
         if balancer.network is None:
             return set()
         candidates: list[Container | Task] = [*self._relations.containers_in(balancer.network)]
@@ -206,7 +213,9 @@ class Owners:
         # If the load balancers were not queried, it may belong to any node.
         nodes = {end.node_id for end in balancer.network.endpoints if end.ipv4.partition("/")[0] == address}
         return {
-            member for one in candidates if (not nodes or one.node_id in nodes) and (member := self._member_of(one))
+            member
+            for candidate in candidates
+            if (not nodes or candidate.node_id in nodes) and (member := self._member_of(candidate))
         }
 
 
@@ -226,7 +235,7 @@ def _has_ended(holder: Container | Task) -> bool:
 
 
 def _names_of_container(container: Container) -> Iterable[str]:
-    """Returns its short ID and its addresses."""
+    """Returns a container's index keys: its short ID and its addresses."""
     return (container.id[:ID_LENGTH], *(a for n in container.networks for a in (n.ipv4, n.ipv6) if a))
 
 

@@ -1,8 +1,8 @@
-"""Pairs both ends of each connection and names them: socket tables in, flows out.
+"""Converts socket tables to flows by pairing the two ends of each connection and identifying them.
 
-The source port is the same at both ends, even through virtual IPs and the routing mesh; only docker-proxy uses its own.
-Of a short connection, only the end that closed first remains visible. If that is the server's, a load balancer or a
-node may appear in place of the client.
+The source port is the same at both ends, even through virtual IPs and the routing mesh; only docker-proxy changes it.
+For a short-lived connection, only the end that closed first remains visible. If that is the server's end, a load
+balancer or a node may appear in place of the client.
 """
 
 from __future__ import annotations
@@ -39,10 +39,13 @@ class Lifetime(NamedTuple):
     closed: float = 0.0
     """0 while it is open."""
     unread: bool = False
-    """Whether it only counts as closed because its node is no longer read."""
+    """True if the connection is treated as closed only because its node is no longer monitored."""
 
     def with_other(self, other: Lifetime) -> Lifetime:
-        """Merges the lifetimes of both ends, preferring the end that is still being read."""
+        """Given the lifetime seen at the connection's other end, returns the more reliable of the two.
+
+        An end that is still monitored is preferred, then one that has seen the connection close.
+        """
         if self.unread != other.unread:
             return other if self.unread else self
         return other if other.closed else self
@@ -53,20 +56,20 @@ class ContainerSockets:
     """Sockets of a container, or of a node itself."""
 
     listens: dict[tuple[str, int], set[str]] = field(default_factory=dict)
-    """Addresses by (protocol, port)."""
+    """Listening addresses by (protocol, port)."""
     served: set[tuple[str, int]] = field(default_factory=set)
-    """Every (protocol, port) that it has ever listened on."""
+    """Every (protocol, port) on which the container has ever been seen listening."""
     ends: dict[SocketPair, Lifetime] = field(default_factory=dict)
     opened: int = 0
-    """TCP connections that it ever opened, by the kernel's count."""
+    """Total number of TCP connections opened, according to the kernel."""
     accepted: int = 0
-    """TCP connections that it ever accepted, likewise."""
+    """Total number of TCP connections accepted, according to the kernel."""
     calls: int = 0
-    """Outgoing TCP connections that were actually observed."""
+    """Number of outgoing TCP connections that were actually observed."""
     ended: bool = False
 
     def close(self, now: float, *, unread: bool = False) -> None:
-        """Marks all open connections as closed, or as no longer read."""
+        """Marks all open connections as closed or, with ``unread``, as no longer monitored."""
         self.listens = {}
         for end, life in self.ends.items():
             if not life.closed:
@@ -79,23 +82,23 @@ Tables = Mapping[tuple[str, str], ContainerSockets]
 
 @dataclass(slots=True)
 class Pairing:
-    """Flows, and the number of connections that belong to none."""
+    """Result of ``pair``: connections grouped by client and server, and a count of the unidentified ones."""
 
     flows: tuple[Flow, ...] = ()
-    """Sorted by number of connections, descending."""
+    """Connections grouped by client, server and port; the groups with the most connections come first."""
     unattributed: int = 0
-    """Connections with an unidentified side."""
+    """Number of connections with an unidentified end."""
     opened: int = 0
-    """TCP connections that containers opened after the given time."""
+    """Number of TCP connections that containers opened after the ``after`` time passed to ``pair``."""
     accepted: int = 0
-    """TCP connections that containers accepted, likewise."""
+    """Number of TCP connections that containers accepted after the ``after`` time passed to ``pair``."""
 
 
 class _FlowKey(NamedTuple):
-    """What the connections of a flow have in common."""
+    """The fields by which connections are grouped into a flow."""
 
     caller: Party
-    """Has no name if it cannot be identified; the same goes for ``called``."""
+    """The client. Like the server, ``called``, it has an empty name if it cannot be identified."""
     called: Party
     port: int
     protocol: str
@@ -103,28 +106,28 @@ class _FlowKey(NamedTuple):
     network: str
 
 
-class _Arrival(NamedTuple):
+class _ServerSocket(NamedTuple):
     """Server side of a connection."""
 
     member: Member
     end: SocketPair
     life: Lifetime
     target: FlowTarget | None
-    """Where a node forwards it to."""
+    """The final destination, if a node forwards the connection."""
 
 
 def pair(tables: Tables, owners: Owners, after: float = 0.0) -> Pairing:
-    """Pairs and names all connections."""
-    return _Pairing(tables, owners, after).run()
+    """Matches the client and server sockets of all connections, and groups them by client, server and port."""
+    return _PairingBuilder(tables, owners, after).run()
 
 
-class _Pairing:
+class _PairingBuilder:
     def __init__(self, tables: Tables, owners: Owners, after: float) -> None:
         self._tables, self._owners, self._after = tables, owners, after
-        self._arrived: dict[tuple[str, int, int, str], list[_Arrival]] = defaultdict(list)
-        """Server sides by protocol, source port, container port and server group."""
+        self._arrived: dict[tuple[str, int, int, str], list[_ServerSocket]] = defaultdict(list)
+        """Server-side sockets by (protocol, client port, server port, ID of the service, container or node)."""
         self._callers: dict[tuple[str, int, Via], set[Member]] = defaultdict(set)
-        """Observed clients by server group and port."""
+        """Clients seen connecting, keyed by (ID of the serving service, container or node, port, route taken)."""
         self._counts: dict[_FlowKey, list[int]] = defaultdict(lambda: [0, 0])
         self._targets: dict[tuple[object, ...], FlowTarget | None] = {}
         self._result = Pairing()
@@ -147,7 +150,7 @@ class _Pairing:
                         outgoing.append((member, end, life, target))
         for one in outgoing:
             self._add_outgoing(*one)
-        self._name_arrivals()
+        self._count_server_only_connections()
         self._result.flows = tuple(
             sorted(
                 (Flow(**named._asdict(), now=now, recent=all) for named, (now, all) in self._counts.items()),
@@ -168,14 +171,14 @@ class _Pairing:
             self._result.unattributed += 1
 
     def _count_loopback(self, table: ContainerSockets, end: SocketPair, life: Lifetime) -> None:
-        """Counts a loopback connection, which is not a flow; the table may hold both of its ends."""
+        """Counts a loopback connection, which is not a flow. The table may contain both of its ends."""
         other = SocketPair(end.protocol, end.remote, end.remote_port, end.local, end.local_port)
         if life.since >= self._after and end.protocol == "tcp" and (end < other or other not in table.ends):
             self._result.opened += 1
             self._result.accepted += 1
 
     def _network(self, member: Member, address: str) -> str:
-        """Returns the name of the network that a party's own address belongs to."""
+        """Returns the name of the Docker network that a container's own ``address`` belongs to; empty if unknown."""
         network = self._owners.owner(member.node_id, address).network
         # If its node's engine was not queried: the gateway bridge is a task's only local network.
         return network.name if network else GATEWAY if member.group != member.id else ""
@@ -183,8 +186,9 @@ class _Pairing:
     # -- callers ----------------------------------------------------------------------------------------
 
     def _target(self, member: Member, end: SocketPair) -> FlowTarget | None:
-        """Returns the target of an outgoing connection, unnamed if unidentified; ``None`` for the node's own
-        traffic.
+        """Returns the target of an outgoing connection, or ``None`` for the node's own traffic.
+
+        An unidentified target has an empty name.
         """
         key = (member, end.protocol, end.local, end.remote, end.remote_port)
         if key not in self._targets:
@@ -228,14 +232,14 @@ class _Pairing:
         self._count(_FlowKey(member.party, called, target.port, end.protocol, target.via, target.network), life)
 
     def _is_forwarded(self, node: Member, group: str, port: int) -> bool:
-        """Returns whether a node's connections to a container come from docker-proxy.
+        """Returns whether a node's connections to a container port are docker-proxy forwarding a published port.
 
-        Those are counted at the node's port instead.
+        Such connections are counted at the published port instead.
         """
         return (node.node_id, group, port) in self._owners.forwarded
 
-    def _other_end(self, end: SocketPair, target: FlowTarget) -> _Arrival | None:
-        """Removes and returns the matching server side of a connection."""
+    def _other_end(self, end: SocketPair, target: FlowTarget) -> _ServerSocket | None:
+        """Finds the server-side socket of the client socket ``end``, and removes it from the unmatched sockets."""
         arrivals = self._arrived.get((end.protocol, end.local_port, target.port, target.group), [])
         for number, arrival in enumerate(arrivals):
             if arrival.end.remote != end.local:
@@ -255,26 +259,31 @@ class _Pairing:
     def _add_incoming(self, member: Member, end: SocketPair, life: Lifetime) -> None:
         target = None if member.id else self._owners.published(member.node_id, end.local_port, end.protocol)
         group, port = (target.group, target.port) if target else (member.group, end.local_port)
-        self._arrived[end.protocol, end.remote_port, port, group].append(_Arrival(member, end, life, target))
+        self._arrived[end.protocol, end.remote_port, port, group].append(_ServerSocket(member, end, life, target))
 
-    def _name_arrivals(self) -> None:
-        """Names connections of which only the server side was seen."""
-        alike: dict[tuple[object, ...], list[_Arrival]] = defaultdict(list)
+    def _count_server_only_connections(self) -> None:
+        """Counts the connections that were seen only on the server side, inferring their clients where possible."""
+        alike: dict[tuple[object, ...], list[_ServerSocket]] = defaultdict(list)
         for arrival in chain.from_iterable(self._arrived.values()):
             alike[
                 arrival.member, arrival.end.protocol, arrival.end.local, arrival.end.local_port, arrival.end.remote
             ].append(arrival)
-        groups = [(named, ones) for ones in alike.values() if (named := self._find_caller(ones[0]))]
+        groups = [(flow_key, ones) for ones in alike.values() if (flow_key := self._find_caller(ones[0]))]
         # If the client were a container, an open connection would have been seen at its end too.
-        external = {named for named, ones in groups if named.caller.name and any(not one.life.closed for one in ones)}
-        for named, arrivals in groups:
-            if named not in external and (caller := self._real_client(arrivals[0], named)):
-                named = named._replace(caller=caller)
+        external = {
+            flow_key for flow_key, ones in groups if flow_key.caller.name and any(not one.life.closed for one in ones)
+        }
+        for flow_key, arrivals in groups:
+            if flow_key not in external and (caller := self._real_client(arrivals[0], flow_key)):
+                flow_key = flow_key._replace(caller=caller)
             for arrival in arrivals:
-                self._count(named, arrival.life)
+                self._count(flow_key, arrival.life)
 
-    def _find_caller(self, arrival: _Arrival) -> _FlowKey | None:
-        """Names a connection by its server side; ``None`` for the node's own traffic."""
+    def _find_caller(self, arrival: _ServerSocket) -> _FlowKey | None:
+        """Derives client, server and port from a server-side socket alone.
+
+        Returns ``None`` if a container connects to itself, or if neither end is a container.
+        """
         member, end, _, target = arrival
         owner = self._owners.owner(member.node_id, end.remote)
         network = self._owners.owner(member.node_id, end.local).network
@@ -303,7 +312,7 @@ class _Pairing:
         name = self._network(member, end.local) if member.id else ""
         return _FlowKey(party, member.party, end.local_port, end.protocol, via, name)
 
-    def _real_client(self, arrival: _Arrival, key: _FlowKey) -> Party | None:
+    def _real_client(self, arrival: _ServerSocket, key: _FlowKey) -> Party | None:
         """Returns the container that connected through a load balancer, the routing mesh or a node, if unambiguous."""
         remote = arrival.end.remote
         if key.caller.address or _is_container(key.caller) or is_loopback(remote):
@@ -322,7 +331,7 @@ class _Pairing:
         return parties.pop() if len(parties) == 1 else self._owners.service(clients.pop().group)
 
     def _may_have_called(self, member: Member) -> bool:
-        """Returns whether a container opened connections that its own sockets do not show."""
+        """Returns whether a container opened connections that were not observed in its socket table."""
         table = self._tables.get((member.node_id, member.id))
         return table is None or table.opened > table.calls
 

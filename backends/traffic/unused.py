@@ -1,4 +1,4 @@
-"""Finds what has had no traffic: service dependencies, listening ports and networks."""
+"""Finds service dependencies, listening ports and networks that have had no traffic."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from backends.traffic.flow import Traffic, Via
 
 
 class UnusedDependency(Value, frozen=True, kw_only=True):
-    """Service that refers to another one but was never seen connecting to it."""
+    """A service whose configuration names another service, but that was never seen connecting to that service."""
 
     caller: Service
     called: Service
     variable: str
-    """Where the reference is: a variable, a label or the command."""
+    """Location of the reference: an environment variable, a label or the command."""
     no_shared_network: bool
-    """Whether they share no network, so that they cannot connect."""
+    """True if the two services share no network and therefore cannot connect."""
 
 
 class UnusedPort(Value, frozen=True, kw_only=True):
@@ -28,23 +28,23 @@ class UnusedPort(Value, frozen=True, kw_only=True):
     port: int
     protocol: str = "tcp"
     published: bool = False
-    """Whether it is reachable from outside; ``port`` is then the published one."""
+    """Whether the port is published; ``port`` is then the published port rather than the container port."""
     loopback: bool = False
-    """Whether it is unreachable because the container listens on loopback only."""
+    """Whether the container listens on loopback only, which makes the port unreachable."""
 
 
 class Unused(Value, frozen=True, kw_only=True):
-    """Everything without traffic since ``Traffic.since``."""
+    """Dependencies, ports and networks that have had no traffic since ``Traffic.since``."""
 
     dependencies: tuple[UnusedDependency, ...] = ()
-    """Those without a shared network come first."""
+    """Dependencies without traffic, starting with those whose two services share no network."""
     ports: tuple[UnusedPort, ...] = ()
-    """Loopback-only ports come first, then published ones."""
+    """Listening ports without traffic: loopback-only ports first, then published ones."""
     networks: tuple[Network, ...] = ()
 
 
 def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
-    """Compares the services' configuration with their traffic; memoized on traffic and services."""
+    """Returns the dependencies, ports and networks without traffic. Cached until the traffic or services change."""
     if not traffic.since:
         return Unused()
     inputs = (traffic, snapshot.services, snapshot.networks)
@@ -59,7 +59,7 @@ def unused(traffic: Traffic, snapshot: Snapshot) -> Unused:
 
 
 def is_up(service: Service) -> bool:
-    """Returns whether a service has running tasks, as far as its engine counts them."""
+    """Returns whether a service has running tasks, according to the engine's count."""
     return bool(service.running) or not service.has_counts
 
 
@@ -80,7 +80,7 @@ def _unused_dependencies(traffic: Traffic, snapshot: Snapshot) -> tuple[UnusedDe
 
 
 def _references(snapshot: Snapshot) -> list[tuple[Service, Service, str]]:
-    """Returns each service with the services it refers to, and where."""
+    """Returns (service, referenced service, location of the reference) for each reference between services."""
     services = snapshot.services.values()
     return [(one, other.service, other.host.variable) for one in services for other in mentioned(one, snapshot)]
 
@@ -128,7 +128,7 @@ def _unused_networks(traffic: Traffic, snapshot: Snapshot) -> tuple[Network, ...
 
 
 def _unread(traffic: Traffic, snapshot: Snapshot) -> set[str]:
-    """Services (by ID) with tasks on nodes whose connections are not read."""
+    """Returns the IDs of services with tasks on nodes whose connections are not monitored."""
     tasks = (task for id, _ in traffic.missing for task in relations(snapshot).tasks_on(id))
     return {task.service_id for task in tasks if not task.is_over}
 

@@ -1,1 +1,1 @@
-"""Transports, which expose every kind of endpoint as a private unix socket."""
+"""Transports, which make a Docker engine available as a local unix socket, whether it is local, on TCP or on SSH."""

@@ -23,8 +23,10 @@ _MIN_AGE = 60.0
 
 
 def transport_for(spec: EndpointSpec) -> Transport:
-    """Creates the transport of an endpoint, not opened yet. Imports only what the scheme needs: the TLS relay would
-    import ssl for a local socket. Raises ``Unsupported`` for an unknown scheme."""
+    """Creates an unopened transport for an endpoint. Raises ``Unsupported`` for an unknown scheme.
+
+    Transports are imported lazily, so that a local socket does not load ``ssl``.
+    """
     if spec.scheme == "unix":
         from backends.transport.local import LocalTransport
 
@@ -38,7 +40,7 @@ def transport_for(spec: EndpointSpec) -> Transport:
 
         return default_transport(spec)
     raise Unsupported(
-        f"{spec.url} of {spec.origin} needs a transport for {spec.scheme}, and there is none.",
+        f"{spec.url} from {spec.origin} uses the unsupported scheme {spec.scheme}.",
         hint="Use unix:///path, tcp://host:port or ssh://user@host.",
     )
 
@@ -46,7 +48,7 @@ def transport_for(spec: EndpointSpec) -> Transport:
 class PrivateDirectory:
     """Socket directory that only this user can access (0700).
 
-    The first one in a process also removes those left behind by killed processes.
+    The first instance in a process also removes directories left behind by killed processes.
     """
 
     _swept = False
@@ -62,11 +64,11 @@ class PrivateDirectory:
             self.path = tempfile.mkdtemp(prefix=_PREFIX, dir=base)
         except OSError as error:
             raise Unreachable(
-                f"No folder for a private socket could be made in {base}: {error.strerror}.", original=str(error)
+                f"Cannot create a directory for a private socket in {base}: {error.strerror}.", original=str(error)
             ) from error
 
     def socket(self, name: str) -> str:
-        """Returns the path of a socket in it, at most ``MAX_SOCKET_PATH`` bytes long."""
+        """Returns the path of a socket in this directory, at most ``MAX_SOCKET_PATH`` bytes long."""
         return os.path.join(self.path, name)
 
     def remove(self) -> None:
@@ -75,9 +77,9 @@ class PrivateDirectory:
 
 
 def sweep(base: str) -> None:
-    """Removes this user's directories in ``base`` that contain only sockets without a listener.
+    """Removes socket directories that killed dnet-tui processes of this user left in ``base``.
 
-    Directories that are unreadable or less than a minute old are kept.
+    A directory is removed only if nothing listens on its sockets and it is at least a minute old.
     """
     with contextlib.suppress(OSError), os.scandir(base) as entries:
         for entry in entries:

@@ -22,9 +22,9 @@ _PLAIN = re.compile(r"[\w./@+=,-]+\Z", re.ASCII)
 
 
 class LocalTransport:
-    """Uses the engine's socket directly, probing it on each ``open``.
+    """Transport to a local engine through its unix socket. Each ``open`` checks that the socket accepts connections.
 
-    An overlong path is replaced by a symlink in a private directory.
+    An overlong socket path is replaced by a symlink in a private directory.
     """
 
     shared = None
@@ -50,7 +50,7 @@ class LocalTransport:
             except BlockingIOError as error:
                 if asyncio.get_running_loop().time() >= deadline:
                     raise TimedOut(
-                        f"{self._spec.path} does not take connections: the engine behind it hangs.",
+                        f"{self._spec.path} does not accept connections: the engine is hung.",
                         hint="See systemctl status docker and the engine's log.",
                         original=str(error),
                     ) from error
@@ -59,7 +59,7 @@ class LocalTransport:
                 raise explain(self._spec.path, error) from error
 
     async def close(self) -> None:
-        """Removes the link, if any."""
+        """Removes the symlink that was created if the socket's path was too long or had special characters."""
         if self._directory is not None:
             self._directory.remove()
             self._directory = None
@@ -77,12 +77,12 @@ class LocalTransport:
 
 
 def explain(path: str, error: OSError) -> BackendError:
-    """Translates a failed connect into a message and a hint, based on the file system."""
+    """Converts a connection error to a ``BackendError`` with a hint, by inspecting the socket's path."""
     original = str(error)
     if isinstance(error, FileNotFoundError):
         return Unreachable(
-            f"There is no socket {path}.",
-            hint=own_container.hint(own_container.Part.SOCKET)
+            f"The socket {path} does not exist.",
+            hint=own_container.hint(own_container.HostResource.SOCKET)
             or "Is Docker installed, and its engine running? Try: systemctl start docker",
             original=original,
         )
@@ -92,12 +92,12 @@ def explain(path: str, error: OSError) -> BackendError:
         return Unreachable(f"{path} is not a socket.", hint="Check --host or DOCKER_HOST.", original=original)
     if isinstance(error, ConnectionRefusedError):
         return Unreachable(
-            f"Nothing listens at {path}: the socket is left over from an engine that ended.",
+            f"Nothing is listening on {path}: the socket is left over from a stopped engine.",
             hint="Start the engine: systemctl start docker",
             original=original,
         )
     if isinstance(error, NotADirectoryError):
-        return Unreachable(f"{path} is no path of a socket: a part of it is a file.", original=original)
+        return Unreachable(f"{path} is not a valid socket path: one of its components is a file.", original=original)
     return Unreachable(f"{path} cannot be reached: {error.strerror or error}.", original=original)
 
 
@@ -116,13 +116,13 @@ def _denied(path: str, original: str) -> PermissionRefused:
     except OSError:
         closed = _inaccessible_folder(path)
         return PermissionRefused(
-            f"{user} may not enter {closed}, the folder of the engine's socket {path}.",
+            f"{user} has no permission to enter {closed}, the directory of the engine's socket {path}.",
             hint=identity,
             original=original,
         )
     owner, group = _user_name(status.st_uid), _group_name(status.st_gid)
     message = (
-        f"{user} may not use {path}: it belongs to {owner}, group {group}, "
+        f"{user} has no permission to use {path}: it is owned by {owner}, group {group}, "
         f"with mode {stat.S_IMODE(status.st_mode):04o}."
     )
     if own_container.inside():
@@ -130,10 +130,10 @@ def _denied(path: str, original: str) -> PermissionRefused:
         return PermissionRefused(message, hint=hint, original=original)
     if group in groups or not status.st_mode & stat.S_IWGRP or group == "root":
         return PermissionRefused(
-            message, hint=f"{identity} Run dnet-tui as {owner}, or ask who runs it.", original=original
+            message, hint=f"{identity} Run dnet-tui as {owner}, or ask its administrator.", original=original
         )
     if user in _members(status.st_gid):
-        hint = f"{user} is in group {group} since this session began: log in again, or run newgrp {group}."
+        hint = f"{user} was added to group {group} after this session started: log in again, or run newgrp {group}."
     else:
         hint = f"{identity} To join: {command_line('sudo usermod -aG', group, user)}, then log in again."
     return PermissionRefused(message, hint=hint, original=original)

@@ -15,13 +15,13 @@ _CHUNK = 64 * 1024
 
 
 class TcpPipe(Protocol):
-    """Two-way connection with half-close."""
+    """Two-way byte stream whose sending direction can be closed while reading continues (TCP half-close)."""
 
     async def read(self) -> bytes:
         """Returns the next bytes; ``b""`` at EOF."""
 
     async def write(self, data: bytes) -> None:
-        """Sends data with back pressure."""
+        """Sends data, waiting while the send buffer is full."""
 
     async def write_eof(self) -> None:
         """Closes the sending direction only."""
@@ -31,7 +31,7 @@ class TcpPipe(Protocol):
 
 
 class PlainPipe:
-    """Pipe over a plain stream connection."""
+    """``TcpPipe`` over an unencrypted asyncio stream."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
@@ -52,7 +52,7 @@ class PlainPipe:
 
 
 class TlsPipe:
-    """Pipe over a stream connection with TLS."""
+    """``TcpPipe`` that runs TLS over an asyncio stream and, unlike asyncio's own TLS, supports half-close."""
 
     def __init__(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, context: ssl.SSLContext, host: str
@@ -79,7 +79,7 @@ class TlsPipe:
                 return
 
     async def read(self) -> bytes:
-        """Returns the next bytes; ``b""`` after ``close_notify``. Raises ``OSError`` where the connection was cut."""
+        """Returns the next bytes; ``b""`` after ``close_notify``. Raises ``OSError`` if the connection broke."""
         while not self._ended:
             parts = []
             try:
@@ -125,7 +125,9 @@ class TlsPipe:
 
 
 async def relay(first: TcpPipe, second: TcpPipe) -> None:
-    """Copies in both directions until both have ended, forwarding half-closes. An error in either ends both."""
+    """Copies data in both directions until both reach EOF, forwarding half-closes. An error in one direction stops
+    both.
+    """
     tasks = [asyncio.create_task(_copy(first, second)), asyncio.create_task(_copy(second, first))]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)

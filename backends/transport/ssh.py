@@ -26,7 +26,7 @@ from backends.ssh.direct import DirectClient
 from backends.ssh.engine_access import EngineAccess, EngineAccessFinder
 from backends.ssh.pool import SshLink, SshPool
 from backends.ssh.relay import Client, Relay
-from backends.ssh.report import LinkPhase, Reach
+from backends.ssh.report import LinkPhase, NodeAccessStatus
 from backends.ssh.resolve import Resolution, TargetResolver
 from backends.ssh.sessions import Sessions, SessionSlot
 from backends.ssh.target import SshTarget
@@ -39,7 +39,10 @@ Resolve = Callable[[], Awaitable[Resolution]]
 
 
 class SshTransport:
-    """Implements ``backends.api.Transport``. Holds its SSH connection from ``open`` to ``close``."""
+    """Makes a remote Docker engine available on a local unix socket, relayed over SSH.
+
+    Implements ``backends.api.Transport``. Holds its SSH connection from ``open`` to ``close``.
+    """
 
     def __init__(
         self,
@@ -50,10 +53,10 @@ class SshTransport:
         sudo: bool = False,
         on_reconnect: Callable[[], None] | None = None,
     ) -> None:
-        """``resolve`` is called on the first ``open`` and after ``allow``.
+        """``resolve`` returns the SSH destinations to try; it is called on the first ``open`` and after ``allow``.
 
-        ``sudo`` permits trying ``sudo -n docker`` unless the mapping decides. ``on_reconnect`` is called when a lost
-        connection has reconnected by itself.
+        ``sudo`` permits trying ``sudo -n docker`` unless the node's SSH settings override it. ``on_reconnect`` is
+        called when a lost connection is restored automatically.
         """
         self._resolve, self._pool, self._endpoint, self._sudo = resolve, pool, endpoint, sudo
         self.on_reconnect = on_reconnect
@@ -66,31 +69,31 @@ class SshTransport:
         self._opening = asyncio.Lock()
         self._was_up = False
         self.direct: DirectClient | None = None
-        """Client that bypasses the relay for reads, if the socket is forwarded."""
-        self.reach = Reach()
+        """HTTP client for read requests that bypasses the local relay; set only if SSH forwards the engine's socket."""
+        self.reach = NodeAccessStatus()
         self.on_change: Callable[[], None] = lambda: None
-        """Called after each change of ``reach``."""
+        """Called whenever ``reach``, the status of the SSH connection, changes."""
 
     @property
     def endpoint(self) -> str:
-        """``ssh://user@host:port`` once known, else the text that the transport was created from."""
+        """The endpoint as ``ssh://user@host:port``, or as originally given if it has not been resolved yet."""
         return self._link.target.url if self._link is not None else self._endpoint
 
     @property
     def how(self) -> str:
-        """``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty before the first ``open``."""
+        """The access method: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``; empty before the first ``open``."""
         return self._access.how if self._access is not None else ""
 
     @property
     def link(self) -> SshLink | None:
-        """Connection in use, for shells and commands on the machine itself."""
+        """The SSH connection in use, on which shells and commands can also be run on the remote machine."""
         return self._link
 
     async def open(self) -> str:
-        """Connects if necessary, finds a route to the engine, and relays it. Waits while the user is prompted.
+        """Connects over SSH if necessary, determines how to access the engine, and starts the relay.
 
-        Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``. ``AuthRefused`` and ``HostKeyRefused`` are raised
-        again immediately until ``allow``.
+        Waits while the user is prompted. Raises ``PermissionRefused``, ``Unreachable`` or ``TimedOut``. ``AuthRefused``
+        and ``HostKeyRefused`` are cached and re-raised until ``allow`` is called.
         """
         async with self._opening:
             try:
@@ -109,7 +112,7 @@ class SshTransport:
             self._directory = None
 
     async def allow(self) -> None:
-        """Permits another attempt at the user's request: resolves again, and forgets refusals and declined prompts."""
+        """Allows a user-requested retry by clearing the resolved targets, cached refusals and declined prompts."""
         for target in self.reach.targets:
             self._pool.allow(target)
         self._resolution = None
@@ -118,7 +121,7 @@ class SshTransport:
 
     @property
     def sudo(self) -> bool:
-        """Whether ``sudo -n`` may be used there."""
+        """Whether ``sudo -n`` may be used on the remote machine."""
         chosen = self._resolution.sudo if self._resolution is not None else None
         return self._sudo if chosen is None else chosen
 
@@ -129,7 +132,7 @@ class SshTransport:
             if self._link is not None and self._link.target not in self._resolution.targets:
                 await self._release_link()  # the target has changed
             if not self._resolution.targets:
-                raise Unreachable("This is the node itself: it is not reached over SSH.")
+                raise Unreachable("This is the local node: it is not reached over SSH.")
         if self._link is None:
             self._link = await self._connect(self._resolution.targets)
         link = self._link
@@ -165,10 +168,10 @@ class SshTransport:
         await self._stack.aclose()
 
     async def _connect(self, targets: tuple[SshTarget, ...]) -> SshLink:
-        """Returns the link of the first target that connects.
+        """Tries the SSH destinations in order, and returns the first connection that succeeds.
 
-        A refusal ends the search: the other targets lead to the same machine, and each failed login brings a ban
-        closer.
+        A refused login ends the search: the other destinations lead to the same machine, and repeated failed logins
+        risk a ban.
         """
         first_error: BackendError | None = None
         unknown: SshTarget | None = None
@@ -209,7 +212,7 @@ class SshTransport:
 
     @contextlib.contextmanager
     def _report_progress(self, link: SshLink) -> Iterator[None]:
-        """Reports a link's state while it opens, which can take as long as the user needs to answer a prompt."""
+        """Context manager that shows an SSH login's progress, such as an open prompt, as this node's status."""
         unsubscribe = link.on_change(lambda: self._update_reach(link=link.report))
         try:
             yield
@@ -227,7 +230,7 @@ class SshTransport:
             self._stack.callback(callbacks.remove, callback)
 
     def _on_link_change(self, link: SshLink) -> None:
-        """Reports a reconnect. A lost connection closes its relayed connections by itself."""
+        """Updates ``reach`` when the SSH connection's state changes, and calls ``on_reconnect`` once it is restored."""
         self._update_reach(link=link.report)
         phase = link.report.phase
         if phase is LinkPhase.LOST:
@@ -252,7 +255,7 @@ class SshTransport:
 
     @property
     def _single_session(self) -> bool:
-        """True if the server allows only one session: the event stream would take it and leave none for requests."""
+        """True if the server allows only one session, which the event stream would occupy, blocking all requests."""
         link, access = self._link, self._access
         return link is not None and access is not None and bool(access.command) and link.sessions.limit < 2
 
@@ -267,7 +270,7 @@ class SshTransport:
 
     @property
     def shared(self) -> SshTransport:
-        """The transport itself: everything relayed goes over its one SSH connection."""
+        """Returns ``self``, because all API requests over this transport share a single SSH connection."""
         return self
 
     @property
@@ -275,7 +278,7 @@ class SshTransport:
         sessions = self._limited_sessions
         if sessions is None or not sessions.crowded:
             return ""
-        return f"its sshd allows {sessions.limit} sessions, and shells or commands have all but the one for questions"
+        return f"its sshd allows {sessions.limit} sessions, one for API requests, and shells or commands use the rest"
 
     def starved(self, since: float) -> bool:
         sessions = self._limited_sessions
@@ -287,7 +290,7 @@ class SshTransport:
 
     @property
     def _limited_sessions(self) -> Sessions | None:
-        """The session counter, if the connection is up and every request needs a session."""
+        """The SSH session counter; ``None`` if the connection is down or requests use a forwarded socket instead."""
         link, access = self._link, self._access
         if link is None or access is None or access.socket or link.report.phase is not LinkPhase.UP:
             return None
@@ -301,27 +304,29 @@ class SshTransport:
 def _single_session_error(link: SshLink) -> Unreachable:
     host = link.target.host
     return Unreachable(
-        f"The login at {host} works, but its sshd forwards no socket and has one session only.",
-        hint="In its sshd_config, MaxSessions of 2 or more would do, or AllowStreamLocalForwarding and"
-        " AllowTcpForwarding.",
+        f"The login at {host} works, but its sshd forwards no socket and allows only one session.",
+        hint=(
+            "In its sshd_config, set MaxSessions to 2 or more, "
+            "or enable AllowStreamLocalForwarding and AllowTcpForwarding."
+        ),
     )
 
 
 def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *, sudo: bool = False) -> SshTransport:
-    """Creates the transport of an ``ssh://`` endpoint, not opened yet."""
+    """Creates an unopened transport for an ``ssh://`` endpoint."""
 
     parts = urlsplit(spec.url)
 
     async def resolve() -> Resolution:
         if parts.password:
             raise BadAddress(
-                f"The address of {spec.origin} has a password in it, where everybody can read it.",
-                hint="Take it out: it is asked for when it is needed.",
+                f"The address from {spec.origin} contains a password, which anyone can read there.",
+                hint="Remove it: you are prompted for it when needed.",
             )
         try:
             host, port = parts.hostname or "", parts.port or 0
         except ValueError as error:
-            raise BadAddress(f"The address of {spec.origin} makes no sense: {error}.") from error
+            raise BadAddress(f"The address from {spec.origin} is invalid: {error}.") from error
         target = await resolver.login(host, unquote(parts.username or ""), port, spec.origin)
         path = unquote(parts.path) if parts.path not in ("", "/") else ""
         return Resolution((target,), socket=path, use_remote_context=True)
@@ -331,7 +336,5 @@ def transport_of(spec: EndpointSpec, pool: SshPool, resolver: TargetResolver, *,
 
 
 def default_transport(spec: EndpointSpec) -> SshTransport:
-    """Creates a transport for callers without their own pool: it never prompts, and shares nothing with other
-    endpoints.
-    """
+    """Creates an SSH transport with its own connection pool, which never prompts for a password or host key."""
     return transport_of(spec, SshPool(), TargetResolver())

@@ -17,7 +17,10 @@ _CONNECT_TIMEOUT = 10.0
 
 
 class TcpTransport:
-    """Relay that listens on a socket in a 0700 folder; each client gets a TCP connection of its own."""
+    """Transport to an engine at a ``tcp://`` endpoint, with or without TLS.
+
+    It listens on a private unix socket and opens a separate TCP connection to the engine for each client.
+    """
 
     shared = None
 
@@ -33,7 +36,7 @@ class TcpTransport:
         return self._spec.url
 
     async def open(self) -> str:
-        """Probes the engine, then relays. Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``."""
+        """Probes the engine and starts the relay. Raises ``Unreachable``, ``PermissionRefused`` or ``TimedOut``."""
         if self._spec.tls is not None:
             self._context = ssl_context(self._spec.tls, self._spec.url)
         await self._probe()
@@ -74,7 +77,7 @@ class TcpTransport:
         return pipe
 
     async def _probe(self) -> None:
-        """Sends one ping: with TLS 1.3 a server refuses our certificate only after the handshake."""
+        """Pings the engine, because with TLS 1.3 a server rejects the client certificate only after the handshake."""
         connected = False
         try:
             async with asyncio.timeout(_CONNECT_TIMEOUT):
@@ -92,15 +95,15 @@ class TcpTransport:
             raise explain(self._spec, error) from error
         if b"HTTP request to an HTTPS server" in response:
             raise Unreachable(
-                f"The engine at {self._spec.url} speaks only TLS.",
+                f"The engine at {self._spec.url} requires TLS.",
                 hint="Set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH, or use a context with certificates.",
             )
         if not response.startswith(b"HTTP/"):
             raise Unreachable(
-                f"What answers at {self._spec.url} is no Docker engine."
+                f"The server at {self._spec.url} is not a Docker engine."
                 if response
-                else f"{self._spec.url} accepts connections and closes them without an answer.",
-                hint="Check host and port, and whether the engine there wants TLS.",
+                else f"{self._spec.url} accepts connections and closes them without a response.",
+                hint="Check host and port, and whether the engine there requires TLS.",
                 original=response[:200].decode(errors="replace"),
             )
 
@@ -128,7 +131,7 @@ _RED_HAT_ROOTS = "/etc/pki/tls/certs/ca-bundle.crt"
 
 
 def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
-    """Reads the TLS settings of an endpoint. Raises ``Unreachable`` for an unusable file."""
+    """Builds the SSL context for an endpoint. Raises ``Unreachable`` if a certificate or key file is unusable."""
     try:
         if material.skip_verify:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -164,7 +167,7 @@ def _reason(error: BaseException) -> str:
 def refused_certificate(spec: EndpointSpec, reason: str, original: str = "") -> PermissionRefused:
     """Returns the error for an engine that rejects the client certificate, or requires one."""
     has_certificate = spec.tls is not None and spec.tls.cert is not None
-    verdict = "refuses our certificate" if has_certificate else "requires a client certificate"
+    verdict = "rejects the client certificate" if has_certificate else "requires a client certificate"
     return PermissionRefused(
         f"The engine at {spec.url} {verdict}: {reason}.",
         hint="It needs cert.pem and key.pem signed by its own CA.",
@@ -173,7 +176,7 @@ def refused_certificate(spec: EndpointSpec, reason: str, original: str = "") -> 
 
 
 def explain(spec: EndpointSpec, error: BaseException) -> BackendError:
-    """Explains a failed connection in one sentence."""
+    """Translates a connection failure into an error with a one-sentence message."""
     url, original = spec.url, str(error)
     error = last_address(error)
     if isinstance(error, ssl.SSLCertVerificationError):
@@ -186,16 +189,16 @@ def explain(spec: EndpointSpec, error: BaseException) -> BackendError:
         reason = error.reason or ""
         if reason in ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE", "UNEXPECTED_MESSAGE"):
             return Unreachable(
-                f"{url} answers, but not with TLS.",
-                hint="Unset DOCKER_TLS_VERIFY, or give the TLS port (2376).",
+                f"{url} responds, but not with TLS.",
+                hint="Unset DOCKER_TLS_VERIFY, or use the TLS port (2376).",
                 original=original,
             )
         if "CERTIFICATE" in reason or "UNKNOWN_CA" in reason:
             return refused_certificate(spec, _reason(error), original)
-        return Unreachable(f"TLS with {url} fails: {_reason(error)}.", original=original)
+        return Unreachable(f"TLS with {url} failed: {_reason(error)}.", original=original)
     if isinstance(error, TimeoutError):
         return TimedOut(
-            f"{url} does not answer.", hint="Check the address, and firewalls on the way.", original=original
+            f"{url} does not respond.", hint="Check the address, and any firewalls in between.", original=original
         )
     if isinstance(error, socket.gaierror):
         return Unreachable(f"The host name {spec.host} cannot be resolved.", original=original)
@@ -204,5 +207,5 @@ def explain(spec: EndpointSpec, error: BaseException) -> BackendError:
             f"{url} refuses connections.", hint="Does the engine listen there (dockerd -H tcp://…)?", original=original
         )
     if isinstance(error, ConnectionResetError):
-        return Unreachable(f"{url} closes the connection at once.", original=original)
+        return Unreachable(f"{url} closes the connection immediately.", original=original)
     return Unreachable(f"{url} cannot be reached: {_reason(error)}.", original=original)

@@ -1,1 +1,1 @@
-"""Metrics and connections of a node's containers, read from its kernel by a small program that exits with us."""
+"""Collects container metrics and connections from a node's kernel, using a small program that exits with dnet-tui."""

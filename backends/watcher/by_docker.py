@@ -1,4 +1,7 @@
-"""Load from Docker's stats API, for nodes that cannot run the watcher. It is expensive, so it is polled rarely."""
+"""Collects metrics from Docker's stats API on nodes that cannot run the watcher.
+
+The API is expensive, so it is polled rarely.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The load of containers and nodes in the last minutes, in bounded memory."""
+"""Recent metrics history of containers and nodes, in bounded memory."""
 
 from __future__ import annotations
 
@@ -25,15 +25,18 @@ _Step = tuple[tuple[str, ...], "array[int]"]
 
 
 class LoadHistory:
-    """Load by the name that ``NodeLoad`` gives a container, or by node ID."""
+    """Recent CPU, memory, network and disk metrics for graphs, keyed by node ID or short container ID."""
 
     def __init__(self) -> None:
         self._steps: dict[str, deque[_Step]] = {}
-        """By node. For 10,000 containers, flat arrays take a quarter of the memory of one object each."""
+        """Recent metric samples by node ID.
+
+        Each sample is a flat array: for 10,000 containers, that takes a quarter of the memory of separate objects.
+        """
         self._last: dict[str, int] = {}
-        """Number of each node's last step."""
+        """For each node, the number of the latest ``STEP``-second interval that has a sample."""
         self._pinned: dict[str, array[int]] = {}
-        """Values of the containers for which ``LONG`` steps are stored."""
+        """The longer history (``LONG`` samples) of each container passed to ``pin``."""
 
     def pin(self, names: Collection[str]) -> None:
         """Stores a longer history for these containers, which are on screen or marked."""
@@ -43,7 +46,7 @@ class LoadHistory:
             del self._pinned[name]
 
     def add(self, node_id: str, loads: Mapping[str, Load], at: float) -> None:
-        """Adds a reading of a node and all its containers; ``at`` is in seconds."""
+        """Adds one sample of metrics for a node and all its containers; ``at`` is in seconds."""
         steps, names = self._steps.setdefault(node_id, deque()), tuple(loads)
         number = int(at // STEP)
         passed = max(0, number - self._last.get(node_id, 0))
@@ -74,12 +77,12 @@ class LoadHistory:
             del pinned[: -LONG * _WIDTH]
 
     def forget(self, node_id: str) -> None:
-        """Forgets a node that has left."""
+        """Deletes the history of a node that has left the swarm."""
         self._steps.pop(node_id, None)
         self._last.pop(node_id, None)
 
     def of(self, name: str) -> Sequence[Load]:
-        """Returns the highest load of every ``STEP`` seconds, oldest first."""
+        """Returns a container's or node's peak load in each interval of ``STEP`` seconds, oldest first."""
         stored = self._pinned[name] if name in self._pinned else self._values(name)
         halves = array("H", bytes(4 * len(stored)))
         halves[_UPPER::2] = stored
@@ -96,7 +99,7 @@ class LoadHistory:
 
 
 def _in_order(step: _Step, names: Collection[str]) -> array[int]:
-    """Returns the values of a step for other names; 0 where it has none."""
+    """Reorders one sample's packed metrics to match the containers in ``names``, with zeros for missing ones."""
     at = {name: number * _WIDTH for number, name in enumerate(step[0])}
     values = array("H")
     for name in names:

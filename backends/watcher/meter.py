@@ -1,4 +1,4 @@
-"""Converts the counters of a node's containers into load."""
+"""Converts the cumulative counters of a node's containers into ``Load`` values."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _pack, _unpack = msgspec.msgpack.Encoder().encode, msgspec.msgpack.Decoder(dict[
 
 
 class Meter:
-    """State of one node between two reports."""
+    """Computes one node's load from consecutive watcher reports."""
 
     def __init__(self, by: str, hidden: bool = False) -> None:
         self._by, self._hidden = by, hidden
@@ -24,10 +24,16 @@ class Meter:
         self._last = _pack({})
         self._loads = PackedLoads({})
         self._read: dict[str, float] = {}
-        """When Docker was last polled for each container. It is polled in turns, so omitted ones keep their metrics."""
+        """Time at which Docker was last polled for each container.
+
+        Containers are polled in turn, so those missing from a report keep their previous metrics.
+        """
 
     def update(self, report: LoadReport, now: float) -> NodeLoad | None:
-        """Returns the load since the last report, ``None`` for the first one. ``now`` is in seconds since the epoch."""
+        """Returns the node's load since the previous report, or ``None`` for the first report.
+
+        ``now`` is in seconds since the epoch.
+        """
         seconds, first = report.at - self._at, not self._at
         if not first and seconds <= 0:
             return None
@@ -59,7 +65,7 @@ class Meter:
         disk, disk_free = node.fullest_disk
         return NodeLoad(
             containers=self._loads,
-            short=tuple(id for id, one in loads.items() if one.limits_too_low),
+            under_pressure=tuple(id for id, one in loads.items() if one.limits_too_low),
             cpu=max(0.0, 100 * busy / seconds),
             cores=node.cores,
             memory=node.memory,
@@ -67,10 +73,10 @@ class Meter:
             disk=disk,
             disk_free=disk_free,
             at=now,
-            every=report.every,
+            interval=report.every,
             cost=self._cost,
-            by=self._by,
-            hidden=self._hidden,
+            collector=self._by,
+            network_hidden=self._hidden,
         )
 
 

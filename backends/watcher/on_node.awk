@@ -1,5 +1,5 @@
-# Reads the figures of a node and of its containers where there is no Python: what on_node.py says of them, without
-# sockets and processes. Its input has an empty line each second, others say what is wanted. It ends with its input.
+# Reports the metrics of a node and its containers where there is no Python. The output is that of on_node.py, without
+# sockets and processes. An empty input line is a one-second tick; other lines are requests. It exits at end of input.
 
 BEGIN {
     cgroups = "/sys/fs/cgroup"
@@ -45,12 +45,12 @@ function round(    own, cpu, every, mean, name, counters, changed) {
     if (now >= search) find()
     for (name in group) {
         counters = read(name)
-        if (counters != told[name]) changed = changed ",\"" name "\":[" counters "]"
-        told[name] = counters
+        if (counters != reported[name]) changed = changed ",\"" name "\":[" counters "]"
+        reported[name] = counters
     }
     write(sprintf("{\"load\":{\"at\":%.2f,\"every\":%.2f,\"cost\":%.2f,\"node\":[%s]", \
         now, every, now > began ? (cpu - before) / (now - began) * 100 : 0, node()) \
-        ",\"changed\":{" substr(changed, 2) "},\"gone\":[" substr(gone, 2) "]}}") # mawk formats 8,192 letters at most
+        ",\"changed\":{" substr(changed, 2) "},\"gone\":[" substr(gone, 2) "]}}") # mawk formats 8,192 characters at most
     gone = ""
     rounds++
     due = now + every - 0.1 # lines come each second
@@ -84,7 +84,7 @@ function place(what, name) {
     return cgroups "/" controller[what] group[name] "/" file[what]
 }
 
-# Finds the containers and the oldest process of each. Of those inside of others the outer one counts.
+# Finds the containers and the oldest process of each. For nested containers, only the outer one counts.
 function find(    root, command, line, parts, count, i, name, path, process, began, there, oldest, devices, network) {
     search = now + 15
     root = cgroups "/" controller["cpu"]
@@ -118,8 +118,8 @@ function find(    root, command, line, parts, count, i, name, path, process, beg
     for (name in again) delete again[name]
     for (name in group)
         if (!(name in there)) {
-            if (name in told) gone = gone ",\"" name "\""
-            delete group[name]; delete told[name]; delete pid[name]; delete used[name]; delete complete[name]
+            if (name in reported) gone = gone ",\"" name "\""
+            delete group[name]; delete reported[name]; delete pid[name]; delete used[name]; delete complete[name]
         }
     for (name in oldest) devices = devices " " proc "/" pid[name] "/net/dev"
     if (devices == "") return
@@ -133,10 +133,10 @@ function find(    root, command, line, parts, count, i, name, path, process, beg
         if (network[proc "/" pid[name] "/net/dev"] == network[proc "/self/net/dev"]) pid[name] = "none"
 }
 
-# Returns what reports.Counters holds; what it was while the container has used no CPU.
+# Returns the fields of reports.Counters; the cached ones if the container has used no CPU since.
 function read(name,    usage, line, parts, count, i, bytes, device, most, periods) {
     usage = version == 1 ? first(place("cpu", name)) : after(place("cpu", name), "usage_usec") "000"
-    if (usage == used[name] && usage !~ /000000$/ && now < complete[name]) return told[name] # ticks miss what is short
+    if (usage == used[name] && usage !~ /000000$/ && now < complete[name]) return reported[name] # ticks miss short bursts
     if (usage + 0 < used[name] + 0) { again[name]; search = 0 } # it was started again: another process is its oldest
     used[name] = usage
     if (now >= complete[name]) {
@@ -185,7 +185,7 @@ function space(path,    line, parts, command, sizes) {
     return sizes
 }
 
-# Returns what reports.NodeCounters holds.
+# Returns the fields of reports.NodeCounters.
 function node(    line, parts, busy, cores, total) {
     while ((getline line < (proc "/stat")) > 0 && split(line, parts, " ") && parts[1] ~ /^cpu/)
         if (parts[1] == "cpu") busy = (parts[2] + parts[3] + parts[4] + parts[7] + parts[8]) / 100

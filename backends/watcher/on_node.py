@@ -49,14 +49,14 @@ _WRITTEN = re.compile(rb"(?:Write |wbytes=)(\d+)")
 
 
 def number(text: bytes, key: bytes = b"") -> int:
-    """Returns the number after a key; 0 where there is none."""
+    """Returns the integer that follows ``key`` in ``text``, or 0 if there is none."""
     at = text.find(key)
     fields = text[at + len(key) :].split(None, 1) if at >= 0 else []
     return int(fields[0]) if fields and fields[0].isdigit() else 0
 
 
 def content(path: str, folder: "int | None" = None, limit: int = MAX_BYTES) -> bytes:
-    """Returns a file of the kernel, empty where it cannot be read. Reading stops once ``limit`` bytes are passed."""
+    """Returns the contents of a kernel file; empty if it is unreadable. Stops reading after ``limit`` bytes."""
     try:
         file = os.open(path, os.O_RDONLY, dir_fd=folder)
     except OSError:
@@ -103,7 +103,6 @@ class WatchedContainer:
         self.complete = 0.0
 
     def close(self) -> None:
-        """Closes its files."""
         for file in self.files.values():
             if file >= 0:
                 os.close(file)
@@ -112,11 +111,11 @@ class WatchedContainer:
         self.files, self.process, self.here = {}, -1, False
 
     def path(self, what: str) -> str:
-        """Returns the path of a file of its control group."""
+        """Returns the path of a file in the container's cgroup."""
         return CGROUPS + FILES[what][VERSION - 1] % self.group
 
     def read(self, what: str) -> bytes:
-        """Returns a file of its control group."""
+        """Returns the contents of a file in the container's cgroup."""
         file = self.files.get(what)
         try:
             if file is None:
@@ -131,9 +130,10 @@ class WatchedContainer:
             return b""
 
     def sample_cpu(self) -> int:
-        """Reads its CPU time, and reopens its files if it was restarted.
+        """Reads the container's CPU time, reopening its files if it was restarted.
 
-        Returns the time if it reliably shows activity; 0 if the kernel counts in ticks, which miss short bursts.
+        Returns the CPU time if it is precise enough to detect activity. Returns 0 if the kernel counts in ticks, which
+        miss short bursts.
         """
         usage = self.read("cpu")
         if not usage and self.group:
@@ -153,18 +153,21 @@ class WatchedContainer:
         return self.cpu if self.cpu % 1000000 else 0
 
     def processes(self) -> "list[str]":
-        """Returns its PIDs, including those in nested cgroups."""
+        """Returns the container's PIDs, including those in nested cgroups."""
         pids = []  # type: list[str]
         for folder, _folders, _files in os.walk(os.path.dirname(self.path("cpu"))):
             pids += content(folder + "/cgroup.procs").decode().split()
         return [pid for pid in pids if pid != "0"]  # 0: belongs to another node that shares this kernel
 
     def of_network(self, name: str) -> bytes:
-        """Returns a file from its /proc/PID/net; empty if it uses the host network."""
+        """Returns the contents of a file in the container's /proc/PID/net; empty if it uses the host network."""
         return b"" if self.process < 0 or self.network == self.node_network else content("net/" + name, self.process)
 
     def list_processes(self) -> "list[list[object]]":
-        """Returns the fields of ``reports.ProcessInfo`` for each of its processes, with the node's user names."""
+        """Returns PID, user name, CPU seconds, memory and command line of each process in the container.
+
+        User names come from the node's /etc/passwd, not the container's.
+        """
         lines = [line.split(":") for line in content("/etc/passwd").decode("utf-8", "replace").splitlines()]
         users = {fields[2]: fields[0] for fields in lines if len(fields) > 2}
         rows = []  # type: list[list[object]]
@@ -187,7 +190,8 @@ class WatchedContainer:
     def read_counters(self, now: float) -> "list[float]":
         """Returns the fields of ``reports.ContainerCounters``, cached while the container uses no CPU.
 
-        Empty if it has no process here: it is just starting, or belongs to another node that shares this kernel.
+        Returns an empty list if the container has no process on this node: it is just starting, or belongs to another
+        node that shares this kernel.
         """
         cpu = self.sample_cpu()
         if cpu and cpu == self.seen and now < self.complete:
@@ -230,13 +234,13 @@ class WatchedContainer:
 
 
 class Table:
-    """One of the kernel's tables of sockets, as it was when it was last read."""
+    """What was last read from one of a container's socket tables, such as /proc/PID/net/tcp."""
 
     def __init__(self) -> None:
         self.in_use, self.until = 0, float("inf")
         self.quiet = True  # only listeners
         self.listens = set()  # type: set[tuple[str, str]]
-        self.known = {}  # type: dict[tuple[str, str, str], bool] # whether they were closed when they were told
+        self.known = {}  # type: dict[tuple[str, str, str], bool] # whether they were closed when they were reported
 
 
 class Sockets:
@@ -255,7 +259,7 @@ class Sockets:
         self.tables = {"tcp": Table(), "tcp6": Table(), "udp": Table(), "udp6": Table()}
 
     def changes(self, container: WatchedContainer, now: float) -> "dict[str, object]":
-        """Returns the fields of ``reports.SocketChanges``; none where nothing has changed."""
+        """Returns the socket changes since the last call, as fields of ``reports.SocketChanges``; empty if none."""
         cpu = container.sample_cpu()
         if self.network != container.network:
             self.network, self.until = container.network, 0.0
@@ -303,7 +307,7 @@ class Sockets:
         return fields
 
     def _read(self, text: bytes, protocol: str, table: Table) -> "dict[tuple[str, str, str], int]":
-        """Returns the states of the connections in a table, and records its listeners."""
+        """Parses a table such as /proc/net/tcp. Returns each connection's state; stores listeners in ``table``."""
         table.listens, states = set(), {}
         for line in text.decode().split("\n")[1:-1]:  # the last line may be cut
             _number, local, remote, code, _rest = line.split(None, 4)
@@ -318,7 +322,7 @@ class Sockets:
 
 
 class WatchedNode:
-    """Finds the containers of this node, and reads its own counters."""
+    """Discovers the node's containers and reads the node-level counters."""
 
     def __init__(self) -> None:
         self.root = CGROUPS + ("/cpuacct" if VERSION == 1 else "")
@@ -328,7 +332,7 @@ class WatchedNode:
         self.walk = 0.0
 
     def find(self, now: float) -> None:
-        """Updates the list of containers. Directories without any are rarely rescanned."""
+        """Scans the cgroup tree for containers. Directories that had no containers are rescanned only occasionally."""
         if now >= self.walk:
             self.walk, self.parents = now + RARELY, []
             for folder, folders, _files in os.walk(self.root):
@@ -354,7 +358,10 @@ class WatchedNode:
                 self.containers[name] = WatchedContainer(name, groups[name])
 
     def read_counters(self, folders: "list[str]") -> "list[float]":
-        """Returns the fields of ``reports.NodeCounters``; ``folders`` are on the file systems to measure."""
+        """Returns the node's CPU, memory and disk counters, in the field order of ``reports.NodeCounters``.
+
+        Disk space is measured for the file system of each directory in ``folders``.
+        """
         times, memory = content(PROC + "/stat"), content(PROC + "/meminfo")
         user, nice, system, _idle, _waiting, irq, soft = map(int, times.split(None, 8)[1:8])
         total, free = number(memory, b"MemTotal:") * 1024, number(memory, b"MemAvailable:") * 1024
@@ -370,7 +377,7 @@ class WatchedNode:
 
 
 class Pace:
-    """Schedules reads: as often as requested, within a share of a core."""
+    """Schedules sampling at the requested interval, slowing down if needed to stay within a CPU budget."""
 
     def __init__(self, share: float, second: float = float("inf")) -> None:
         self.share, self.second = share, second  # maximum delay of the second round, in seconds
@@ -386,14 +393,17 @@ class Pace:
             self.due, self.first = 0.0 if seconds else float("inf"), True
 
     def start(self, part: bool = False) -> float:
-        """Starts a round, or its next part, and returns the time."""
+        """Marks the start of a sampling round or, with ``part``, of its continuation. Returns the monotonic time."""
         now, self.began = time.monotonic(), time.process_time()
         if not part:
             self.round = now
         return now
 
     def end(self, kind: str, part: bool = False, **fields: object) -> None:
-        """Writes the report of a round or part, including its cost and the current interval."""
+        """Writes a ``kind`` report (``load`` or ``traffic``) with ``fields`` to stdout, and schedules the next sample.
+
+        ``part`` means that the sampling round is not finished yet.
+        """
         text = "".join(',"%s":%s' % (name, compact(fields[name])) for name in fields if fields[name])
         now, cpu = time.monotonic(), time.process_time()
         at_once = self.first and part and now < self.round + 1
@@ -407,7 +417,7 @@ class Pace:
 
 
 class Program:
-    """Writes the requested reports until end of input."""
+    """Main loop of the watcher: reads requests from stdin and writes metrics and socket reports to stdout."""
 
     def __init__(self) -> None:
         self.node = WatchedNode()
@@ -422,7 +432,7 @@ class Program:
         self.input = b""
 
     def run(self) -> None:
-        """Runs until the input ends or goes idle."""
+        """Serves requests until stdin is closed or has been silent for ``SILENCE`` seconds."""
         hello = {"by": "python", "cgroups": VERSION, "order": sys.byteorder, "hidden": WatchedContainer.hidden}
         write('{"hello":%s}\n' % compact(hello))
         while True:
@@ -438,7 +448,10 @@ class Program:
                 self.read_traffic(self.traffic.start(part=bool(self.turn)))
 
     def listen(self, data: bytes) -> None:
-        """Handles input lines. Those that are not JSON objects are meant for the awk program."""
+        """Applies the JSON request lines in ``data``, which was read from stdin.
+
+        Other lines are ignored; they are for the awk version of this program.
+        """
         signal.alarm(SILENCE)  # exits even while blocked on writing
         *lines, self.input = (self.input + data).split(b"\n")
         for line in lines:
@@ -450,7 +463,7 @@ class Program:
                 self.traffic.set_interval(request.get("traffic", 0.0))
 
     def read_load(self, now: float) -> None:
-        """Writes the metrics that have changed, and the processes of one container."""
+        """Writes a report of the container metrics that have changed, and the requested container's process list."""
         self.node.find(now)
         changed = {}
         for name, container in self.node.containers.items():
@@ -467,7 +480,11 @@ class Program:
         self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
 
     def read_traffic(self, now: float) -> None:
-        """Writes the sockets that have changed, in parts, so that metrics are not delayed."""
+        """Reads the containers' sockets and reports what has changed since the last call on standard output.
+
+        Stops after a short CPU time budget and continues in the next call, so that CPU and memory reports stay on
+        schedule.
+        """
         gone = []  # type: list[str]
         if not self.turn:
             self.node.find(now)
@@ -487,19 +504,18 @@ class Program:
 
 
 def compact(value: object) -> str:
-    """Returns a value as JSON without spaces."""
     return json.dumps(value, separators=(",", ":"))
 
 
 def write(text: str) -> None:
-    """Writes all of a text."""
+    """Writes ``text`` to stdout in full."""
     data = text.encode()
     while data:
         data = data[os.write(1, data) :]
 
 
 def rename(title: str) -> None:
-    """Replaces the command line shown in the process list."""
+    """Sets this process's command line, as shown by ``ps``, to ``title``."""
     try:
         fields = status("self")
         start, end = int(fields[45]), int(fields[46])
@@ -511,7 +527,6 @@ def rename(title: str) -> None:
 
 
 def main() -> None:
-    """Raises the open file limit and runs."""
     rename(sys.argv[-1])
     _soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     limit = 65536 if hard == resource.RLIM_INFINITY else min(hard, 65536)

@@ -1,4 +1,4 @@
-"""Command that starts the watcher on a node, and its initial input."""
+"""The shell command that starts the metrics watcher on a node, and the source code sent to its stdin."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import zlib
 from importlib.resources import files
 
 #: Name shown in the node's process list.
-TITLE = "dnet-tui reads load"
+TITLE = "dnet-tui metrics"
 
 #: First input line; the next two are the Python and awk programs. Python may be too old or lack its standard library.
 #: Awk cannot wait for a timer and input at once, so it gets an empty line each second.
@@ -24,16 +24,16 @@ _CHOOSE = (
 
 
 def command() -> str:
-    """Returns the command line for the node's login shell, whichever shell that is; the rest arrives as input.
+    """Returns the command line that starts the watcher in any login shell. The program itself is sent on stdin.
 
-    It first leaves the current directory, where relative ``PATH`` entries could pick up other users' files.
+    The command first changes to ``/``, so that relative ``PATH`` entries cannot pick up other users' files.
     """
     return f"""cd /; exec sh -c 'read -r line; eval "$line"' '{TITLE}'"""
 
 
 @functools.cache
 def source() -> bytes:
-    """Returns the initial input; ``WatchRequest`` lines follow it."""
+    """Returns the watcher's source code, which is sent on stdin before any ``WatchRequest`` lines."""
     folder = files("backends.watcher")
     python = binascii.b2a_base64(zlib.compress(folder.joinpath("on_node.py").read_bytes(), 9), newline=False)
     awk = folder.joinpath("on_node.awk").read_bytes().replace(b"\\", b"\\\\").replace(b"\n", b"\\n")

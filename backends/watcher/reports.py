@@ -12,34 +12,37 @@ from backends.model.load import NEAR_LIMIT
 
 
 class ContainerCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """Counters of a container, cumulative since it started. They are decoded by position: add new ones at the end."""
+    """A container's cgroup and network counters, cumulative since it started.
+
+    They are sent as a JSON array and decoded by position, so add new fields at the end.
+    """
 
     cpu: int
     """Nanoseconds of CPU time."""
     memory: int
-    """Bytes in use without the file cache."""
+    """Memory usage in bytes, excluding the page cache."""
     memory_limit: int = 0
-    """Bytes; 0 where it has none."""
+    """In bytes; 0 if unlimited."""
     cpu_limit: float = 0.0
-    """Percent of one core; 0 where it has none."""
+    """Percent of one core; 0 if unlimited."""
     received: int = 0
     sent: int = 0
     read: int = 0
     written: int = 0
     processes: int = 0
     periods: int = 0
-    """Periods in which the CPU limit was enforced."""
+    """Number of periods in which the CPU limit was enforced."""
     throttled: int = 0
-    """Periods in which it was throttled."""
+    """Number of periods in which the container was throttled."""
     killed: int = 0
     """Processes killed by the OOM killer."""
 
 
 class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """Counters of the node itself."""
+    """CPU, memory and disk counters of a whole node."""
 
     busy: float
-    """Seconds of CPU time of all cores."""
+    """CPU time in seconds, summed over all cores."""
     cores: int
     memory: int
     """Total memory in bytes."""
@@ -49,12 +52,15 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """Size in bytes of the file system with Docker's data; 0 if unreadable."""
     disk_free: int = 0
     image_disk: int | None = None
-    """The same for containerd's images; ``None`` if not requested."""
+    """Size in bytes of the file system with containerd's images; ``None`` if not requested."""
     image_disk_free: int = 0
 
     @property
     def fullest_disk(self) -> tuple[int, int]:
-        """(size, free) of the fuller disk. If one is unreadable, the other is reported only when nearly full."""
+        """(size, free) in bytes of Docker's or containerd's file system, whichever is fuller.
+
+        If one of them is unreadable, the result is (0, 0) unless the other is nearly full.
+        """
         disks = [(self.disk, self.disk_free)]
         disks += [(self.image_disk, self.image_disk_free)] if self.image_disk is not None else []
         size, free = min(disks, key=lambda disk: disk[1] / disk[0] if disk[0] else 1.0)
@@ -62,36 +68,41 @@ class NodeCounters(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
 
 class LoadReport(msgspec.Struct, frozen=True):
-    """Metrics of one round that differ from the previous round."""
+    """Metrics that changed since the previous sampling round."""
 
     at: float
-    """Monotonic seconds of the node."""
+    """The node's monotonic time in seconds."""
     every: float
-    """Seconds until the next round."""
+    """Seconds until the next sample."""
     cost: float
-    """CPU used by the watcher since the last round, in percent of one core."""
+    """CPU used by the watcher since the previous report, in percent of one core."""
     node: NodeCounters
     changed: dict[str, ContainerCounters] = {}
     gone: tuple[str, ...] = ()
 
 
 class SocketChanges(msgspec.Struct, frozen=True):
-    """What changed in a container's sockets. Addresses are as in ``/proc/net/tcp``: ``0100007F:0050``, in the byte
-    order of the node."""
+    """Changes to a container's sockets.
+
+    Addresses are in the format of ``/proc/net/tcp`` (``0100007F:0050``), in the node's byte order.
+    """
 
     listens: tuple[tuple[str, str], ...] | None = None
     """(``tcp`` or ``udp``, local address) of all listening sockets; ``None`` if unchanged."""
     new: tuple[tuple[str, str, str, int], ...] = ()
-    """(protocol, local address, remote address, state as a number: 1 established, 6 time-wait) of connections that were
-    not there in the last report, or have closed since."""
+    """(protocol, local address, remote address, state) of connections that are new or have closed since the last
+    report.
+
+    The state is the kernel's number: 1 for established, 6 for time-wait.
+    """
     gone: tuple[tuple[str, str, str], ...] = ()
     """(protocol, local address, remote address) of connections that have disappeared."""
     opened: int = 0
-    """TCP connections ever opened from here, by the kernel's own count."""
+    """Total number of TCP connections opened, according to the kernel."""
     accepted: int = 0
-    """TCP connections ever accepted."""
+    """Total number of TCP connections accepted."""
     failed: int = 0
-    """Attempts that were refused or timed out."""
+    """Number of connection attempts that were refused or timed out."""
 
 
 class TrafficReport(msgspec.Struct, frozen=True):
@@ -104,12 +115,10 @@ class TrafficReport(msgspec.Struct, frozen=True):
     gone: tuple[str, ...] = ()
     """Containers that have stopped."""
     more: bool = False
-    """Whether the rest of this round follows."""
+    """True if the watcher has not read all containers yet, and the rest follow in further reports."""
 
 
 class ProcessInfo(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """A process of a container."""
-
     pid: int
     user: str
     cpu: float
@@ -120,7 +129,7 @@ class ProcessInfo(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
 
 class ProcessReport(msgspec.Struct, frozen=True):
-    """Processes of the requested container."""
+    """Process list of the container named in ``WatchRequest.processes``."""
 
     of: str
     at: float
@@ -128,20 +137,20 @@ class ProcessReport(msgspec.Struct, frozen=True):
 
 
 class Hello(msgspec.Struct, frozen=True):
-    """First line, which describes the watcher."""
+    """First message from a node's watcher process, which describes its implementation and the node."""
 
     by: str
-    """``python`` or ``awk``."""
+    """The watcher's implementation: ``python`` or ``awk``."""
     cgroups: int = 2
-    """Version of the control groups."""
+    """The cgroup version."""
     order: str = "little"
-    """Byte order of addresses."""
+    """The node's byte order, which is needed to decode the IP addresses in ``/proc/net/tcp``."""
     hidden: bool = False
     """Whether ``/proc`` hides other users' processes, and with them their network metrics."""
 
 
 class WatcherMessage(msgspec.Struct, frozen=True):
-    """One output line; exactly one field is set."""
+    """One JSON line written by a node's watcher process; exactly one field is set."""
 
     hello: Hello | None = None
     load: LoadReport | None = None
@@ -150,14 +159,17 @@ class WatcherMessage(msgspec.Struct, frozen=True):
 
 
 class WatchRequest(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One input line. The watcher exits after ``SILENCE`` seconds without one, or at end of input."""
+    """Tells a node's watcher what to collect and how often; sent as one JSON line on its stdin.
+
+    The watcher exits at EOF, or after ``SILENCE`` seconds without input.
+    """
 
     load: float = 0.0
-    """Minimum seconds between rounds; 0 disables metrics."""
+    """Minimum seconds between metric samples; 0 disables metrics."""
     traffic: float = 0.0
     """Minimum seconds between socket reads; 0 disables them."""
     processes: str = ""
-    """Container whose processes are reported with each round of metrics."""
+    """Short ID of the container whose process list is reported with each metric sample."""
     folder: str = ""
     """Docker's data directory, whose file system is measured."""
     images: str = ""

@@ -1,4 +1,4 @@
-"""Runs one watcher per node, starting when something that it reads is first on screen."""
+"""Runs a watcher, a small metrics collector, on each node. They start when the UI first needs their data."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class Watchers:
     """Runs the watchers of a cluster's nodes, and puts their metrics into its store.
 
     ``start`` runs the watcher on a node; if it raises ``Unreachable``, Docker's stats API is used instead. ``name_of``
-    names an external address; it may block for seconds, and is called on a thread.
+    returns the host name of an external address; it may block for seconds, and is called on a thread.
     """
 
     def __init__(
@@ -86,26 +86,26 @@ class Watchers:
         self._request_changed = asyncio.Event()
         """Set, and replaced by a new event, when ``_request`` changes."""
         self._links_changed = asyncio.Event()
-        """The same when connections change."""
+        """Set, and replaced by a new event, when the connection state of any node changes."""
         self._processes: tuple[ProcessReport, ProcessReport] | None = None
-        """The last two reports of the container whose processes are on screen."""
+        """The last two process lists of the container whose processes are on screen, for computing CPU use."""
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._gate = asyncio.Semaphore(_MAX_CONCURRENT)
         self._new: deque[tuple[str, Callable[[], NodeLoad | None]]] = deque()
-        """Metrics received since the last frame, in order.
+        """Metric reports that have not been processed yet, in order of arrival.
 
-        They are computed with the next frame: handling each report on arrival would delay drawing after a key press.
+        They are processed in batches: handling each report on arrival would delay drawing after a key press.
         """
         self._traffic_dirty = False
         """True if connections opened or closed since the last frame."""
         self._publish_timer: asyncio.TimerHandle | None = None
         self._sync_timer: asyncio.TimerHandle | None = None
         self._idle_at = self._publish_deadline = 0.0
-        """When input will count as idle if no other key is pressed, and how long new metrics wait for that."""
+        """After a key press, publishing metrics is postponed until ``_idle_at``, but not past ``_publish_deadline``."""
         self._unsubscribe = store.subscribe(self._changed)
 
     def watch(self, interest: Interest) -> None:
-        """Reads what the screen needs, and nothing else."""
+        """Tells the watchers which data the UI needs now (metrics, processes, connections), starting them if needed."""
         request = WatchRequest(
             load=LOAD if interest.load or interest.processes else SLOW,
             traffic=TRAFFIC if interest.traffic else 0.0,
@@ -122,21 +122,23 @@ class Watchers:
             self._sync_nodes()
 
     def on_key(self) -> None:
-        """Briefly postpones computing metrics."""
+        """Briefly postpones computing metrics after a key press, to keep the UI responsive."""
         self._idle_at = self._loop.time() + _KEY_DELAY
 
     def processes_of(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns a container's processes with their CPU use between the last two reports, busiest first."""
-        if self._processes is None or any(one.of != container_id[:ID_LENGTH] for one in self._processes):
+        if self._processes is None or any(process.of != container_id[:ID_LENGTH] for process in self._processes):
             return ()
         old, new = self._processes
-        before = {one.pid: one.cpu for one in old.processes}
+        before = {process.pid: process.cpu for process in old.processes}
         seconds = new.at - old.at or 1.0
-        usage = [(one, 100 * max(0.0, one.cpu - before.get(one.pid, one.cpu)) / seconds) for one in new.processes]
-        return sorted(usage, key=lambda one: (-one[1], one[0].pid))
+        usage = [
+            (process, 100 * max(0.0, process.cpu - before.get(process.pid, process.cpu)) / seconds)
+            for process in new.processes
+        ]
+        return sorted(usage, key=lambda process: (-process[1], process[0].pid))
 
     async def aclose(self) -> None:
-        """Stops all watchers."""
         self._unsubscribe()
         for timer in filter(None, (self._publish_timer, self._sync_timer)):
             timer.cancel()
@@ -161,7 +163,7 @@ class Watchers:
         self._sync_nodes()
 
     def _sync_nodes(self) -> None:
-        """Watches every node that can be read."""
+        """Starts a watcher on every accessible node."""
         snapshot = self._store.snapshot
         if snapshot.engine is None:
             return
@@ -175,17 +177,17 @@ class Watchers:
             self._tasks[node_id] = task
 
     async def _follow(self, node_id: str) -> None:
-        """Reads a node until cancelled. Retries after a failure, immediately once its connection is back."""
+        """Monitors a node until cancelled. Retries after a failure, without delay once the node has reconnected."""
         pause = _RETRY_DELAY
         while True:
             try:
                 await self._read(node_id)
-                problem = "the program that reads it was ended there; it is started again"
+                problem = "its metrics collector was terminated; restarting it"
             except BackendError as error:
                 problem = str(error).rstrip(".")
             except Exception as error:  # bad data from one node must not stop the others
                 _log.exception("the watcher of %s failed", node_id[:12])
-                problem = f"its answer is not understood: {error}"
+                problem = f"invalid response: {error}"
             last_load = self._store.snapshot.load.get(node_id)
             pause = _RETRY_DELAY if last_load is not None and last_load.at else min(2 * pause, _MAX_RETRY_DELAY)
             self.traffic.lost(node_id, problem)
@@ -198,9 +200,7 @@ class Watchers:
                         await self._links_changed.wait()
 
     def _shown(self) -> set[str] | None:
-        """Returns the containers whose metrics are on screen, including those of services; ``None`` if all are
-        needed.
-        """
+        """Returns the short IDs of the containers whose metrics the UI shows; ``None`` if it needs all containers."""
         interest, index = self._on_screen, relations(self._store.snapshot)
         ids = [one.id for service in interest.services for one in index.containers_of(service)]
         return None if interest.all_load else {id[:ID_LENGTH] for id in (*ids, interest.processes)} | interest.visible
@@ -210,7 +210,7 @@ class Watchers:
         return link.state if link is not None else None
 
     async def _read(self, node_id: str) -> None:
-        """Reads a node until its watcher exits; uses Docker's stats API while the watcher cannot run."""
+        """Monitors a node until its watcher exits. Falls back to Docker's stats API while the watcher cannot run."""
         if await self._by_program(node_id):
             return
         meter, retry_at = Meter("docker"), time.monotonic() + _FALLBACK_PERIOD
@@ -222,7 +222,7 @@ class Watchers:
                 retry_at = time.monotonic() + _FALLBACK_PERIOD
 
     async def _by_program(self, node_id: str) -> bool:
-        """Runs the program on a node until it ends; returns whether it ran there."""
+        """Runs the watcher program on a node until it exits; returns whether it could be started."""
         try:
             async with self._gate:
                 session = await self._start(node_id)
@@ -235,7 +235,10 @@ class Watchers:
             return False
 
     async def _listen(self, node_id: str, session: ExecSession) -> str:
-        """Handles reports until the watcher exits; returns its language, or empty if none is available there."""
+        """Sends the watcher's code to a node and handles its reports until it exits.
+
+        Returns the interpreter that ran it, ``python`` or ``awk``; empty if the node has neither.
+        """
         await session.write(source())
         sender = asyncio.create_task(self._send_requests(node_id, session))
         meter, by = Meter(""), ""
@@ -262,7 +265,7 @@ class Watchers:
         return by
 
     async def _send_requests(self, node_id: str, session: ExecSession) -> None:
-        """Sends the current request on each change, and often enough to act as a keepalive."""
+        """Sends the current ``WatchRequest`` to a node's watcher on each change, and periodically as a keepalive."""
         images, looked_up = "", False
         with contextlib.suppress(BackendError):
             while True:
@@ -295,7 +298,7 @@ class Watchers:
         )
 
     def _info(self, node_id: str) -> EngineInfo | None:
-        """Returns the info of a node's engine, or of the connected engine if that one denies access."""
+        """Returns the info of a node's engine, falling back to the primary engine's info if it is unavailable."""
         snapshot = self._store.snapshot
         return snapshot.engines.get(node_id) or snapshot.engine
 
@@ -319,7 +322,7 @@ class Watchers:
         self._schedule_publish(_BATCH_DELAY if last_load is not None and last_load.at else _FIRST_DELAY)
 
     def _on_name_resolved(self) -> None:
-        """Called on the resolver thread when an external address has a name, possibly after shutdown."""
+        """Called on the resolver thread after an external address has been resolved, possibly after shutdown."""
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._on_traffic_changed)
 
@@ -349,8 +352,8 @@ class Watchers:
             try:
                 node_load = load()
             except Exception as error:  # as in ``_follow``
-                _log.exception("the figures of %s are not understood", node_id[:12])
-                node_load = NodeLoad(problem=f"its answer is not understood: {error}")
+                _log.exception("invalid metrics from %s", node_id[:12])
+                node_load = NodeLoad(problem=f"invalid response: {error}")
             if node_load is not None:
                 new[node_id] = node_load
         for node_id, node_load in new.items():
@@ -374,12 +377,12 @@ async def _reports(session: ExecSession, pace: Callable[[], float]) -> AsyncIter
             async with asyncio.timeout(_TIMEOUT + 3 * max(pace(), every)):
                 data = await session.read()
         except TimeoutError as error:
-            raise TimedOut("the program that reads it does not answer any more") from error
+            raise TimedOut("its metrics collector stopped responding") from error
         if not data:
             break
         *lines, rest = (rest + data).split(b"\n")
         if len(rest) > _MAX_LINE:
-            raise Disconnected("It sends a line without an end.")
+            raise Disconnected("its metrics collector sent a line that is too long")
         for line in lines:
             if line.startswith(b"{"):
                 report, started = read_report(line), True

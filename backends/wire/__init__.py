@@ -1,1 +1,4 @@
-"""Translation of Engine JSON into values of ``backends.model``, here only; see ``decode`` for the functions."""
+"""Decodes Engine API JSON into ``backends.model`` values.
+
+No other package decodes it. The entry points are in ``decode``.
+"""

@@ -6,13 +6,13 @@ from backends.wire.lenient import StrMap, Wire
 
 
 class Version(Wire):
-    """``Version`` of a swarm object, which an update must specify."""
+    """The Engine API's ``Version`` counter of a swarm object. An update request must send its current value."""
 
     Index: int = 0
 
 
 class NameOnly(Wire):
-    """Object of which only the name matters here."""
+    """An Engine API object of which only the name is decoded."""
 
     Name: str = ""
 
@@ -34,11 +34,10 @@ class StringPool:
         self._known: dict[str, str] = {}
 
     def text(self, value: str) -> str:
-        """Returns the first string equal to ``value`` that this pool has seen."""
         return self._known.setdefault(value, value)
 
     def map(self, value: StrMap) -> dict[str, str]:
-        """Returns a map with shared keys and values."""
+        """Returns a copy of ``value`` with interned keys and values."""
         if not value:
             return {}
         share = self._known.setdefault

@@ -1,4 +1,4 @@
-"""Containers: ``GET /containers/json`` and ``GET /containers/ID/json``."""
+"""Decodes the container list of the Engine API (``GET /containers/json``)."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ _HEALTH = re.compile(r"\((?:health: )?(starting|healthy|unhealthy)\)$")
 
 
 class Status(NamedTuple):
-    """Contents of a ``Status`` text."""
+    """Age, health and exit code, parsed from a container's status text such as ``Up 2 days (healthy)``."""
 
     age: float | None = None
-    """Seconds since it entered its state, as precise as the text allows."""
+    """Seconds since the container entered its state, to the precision of the text."""
     health: str = ""
     exit_code: int | None = None
 
@@ -52,7 +52,7 @@ def parse(text: str) -> Status:
 
 
 class EndpointSettings(Wire):
-    """Entry of ``NetworkSettings.Networks``."""
+    """A container's attachment to one network: an entry of ``NetworkSettings.Networks`` in the Engine API."""
 
     NetworkID: str = ""
     EndpointID: str = ""
@@ -65,11 +65,11 @@ class EndpointSettings(Wire):
     DNSNames: StrList = None
 
 
-class _Settings(Wire):
+class _SettingsWire(Wire):
     Networks: dict[str, EndpointSettings | None] | None = None
 
 
-class _Port(Wire):
+class _ContainerPortWire(Wire):
     IP: str = ""
     PrivatePort: int = 0
     PublicPort: int = 0
@@ -77,7 +77,7 @@ class _Port(Wire):
 
 
 class Mount(Wire):
-    """Entry of ``Mounts``."""
+    """An entry of a container's ``Mounts`` in the Engine API."""
 
     Type: str = "bind"
     Name: str = ""
@@ -86,15 +86,15 @@ class Mount(Wire):
     RW: bool = True
 
 
-class _HostConfig(Wire):
+class _HostConfigWire(Wire):
     NetworkMode: str = ""
 
 
-class _Health(Wire):
+class _HealthWire(Wire):
     Status: str = ""
 
 
-class _Container(Wire):
+class _ContainerWire(Wire):
     Id: str = ""
     Names: StrList = None
     Image: str = ""
@@ -103,20 +103,20 @@ class _Container(Wire):
     Created: int = 0
     State: str = ""
     Status: str = ""
-    Health: _Health | None = None
+    Health: _HealthWire | None = None
     Labels: StrMap = None
-    Ports: list[_Port] | None = None
-    NetworkSettings: _Settings | None = None
-    HostConfig: _HostConfig | None = None
+    Ports: list[_ContainerPortWire] | None = None
+    NetworkSettings: _SettingsWire | None = None
+    HostConfig: _HostConfigWire | None = None
     Mounts: list[Mount] | None = None
 
 
-_CONTAINERS = ListDecoder(_Container)
+_CONTAINERS = ListDecoder(_ContainerWire)
 _HEALTHS = frozenset({"starting", "healthy", "unhealthy"})
 
 
 def container_name(names: list[str] | None) -> str:
-    """Returns the container's own name among ``Names``, which also hold ``/other/alias`` for each old-style link."""
+    """Returns the container's own name from ``Names``, which also contains ``/other/alias`` for each legacy link."""
     if not names:
         return ""
     own = names[0] if len(names) == 1 else next((n for n in names if n.count("/") < 2), names[0])
@@ -124,7 +124,7 @@ def container_name(names: list[str] | None) -> str:
 
 
 def attachments(networks: dict[str, EndpointSettings | None] | None) -> tuple[Attachment, ...]:
-    """Returns the endpoints of a container, in the engine's order."""
+    """Converts a container's ``NetworkSettings.Networks`` to ``Attachment`` objects, in the engine's order."""
     result: tuple[Attachment, ...] = ()
     for name, end in (networks or {}).items():
         if end is not None:
@@ -144,7 +144,6 @@ def attachments(networks: dict[str, EndpointSettings | None] | None) -> tuple[At
 
 
 def mounts(entries: list[Mount] | None) -> tuple[ContainerMount, ...]:
-    """Returns the mounts of a container."""
     if not entries:
         return ()
     return tuple(
@@ -153,22 +152,23 @@ def mounts(entries: list[Mount] | None) -> tuple[ContainerMount, ...]:
     )
 
 
-def _ports(entries: list[_Port], share: Callable[[str], str]) -> tuple[PortBinding, ...]:
+def _ports(entries: list[_ContainerPortWire], share: Callable[[str], str]) -> tuple[PortBinding, ...]:
     return tuple(
         PortBinding(container_port=p.PrivatePort, protocol=share(p.Type), host_ip=share(p.IP), host_port=p.PublicPort)
         for p in entries
     )
 
 
-def _created_only(container: _Container) -> float | None:
+def _created_only(container: _ContainerWire) -> float | None:
     """Returns the time of creation of a container that was never started."""
     return float(container.Created) if container.State == "created" and container.Created else None
 
 
 def containers(data: bytes, node_id: str, now: float) -> list[Container]:
-    """Decodes a node's containers, excluding helpers. Ages in ``Status`` count back from ``now`` (seconds).
+    """Decodes a node's container list, without dnet-tui's own helper containers.
 
-    Raises ``BadAnswer`` if ``data`` is not a list.
+    Ages such as ``Up 2 days`` are converted to timestamps using ``now`` (seconds since the epoch). Raises
+    ``BadResponse`` if ``data`` is not a list.
     """
     share = cache(str)  # equal texts become one object; msgspec does that for the keys of labels
     status, state = cache(parse), cache(str.lower)

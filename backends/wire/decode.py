@@ -1,6 +1,6 @@
 """All decoders in one place. Each takes an Engine API response body and returns ``backends.model`` values.
 
-They do not sort, skip unknown keys, and raise only ``BadAnswer``.
+Decoders preserve the response order, ignore unknown keys, and raise only ``BadResponse``.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Details of a container that its listing lacks: ``GET /containers/ID/json``."""
+"""Decodes a container's inspect response (``GET /containers/ID/json``)."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ if TYPE_CHECKING:
     from backends.api import Json
 
 
-class _Probe(Wire):
+class _ProbeWire(Wire):
     Start: str = ""
     End: str = ""
     ExitCode: int = 0
     Output: str = ""
 
 
-class _HealthLog(Wire):
+class _HealthLogWire(Wire):
     Status: str = ""
     FailingStreak: int = 0
-    Log: list[_Probe] | None = None
+    Log: list[_ProbeWire] | None = None
 
 
-class _State(Wire):
+class _StateWire(Wire):
     Status: str = ""
     OOMKilled: bool = False
     Pid: int = 0
@@ -34,14 +34,14 @@ class _State(Wire):
     Error: str = ""
     StartedAt: str = ""
     FinishedAt: str = ""
-    Health: _HealthLog | None = None
+    Health: _HealthLogWire | None = None
 
 
-class _Check(Wire):
+class _CheckWire(Wire):
     Test: StrList = None
 
 
-class _Config(Wire):
+class _ConfigWire(Wire):
     Hostname: str = ""
     User: str = ""
     Env: StrList = None
@@ -53,33 +53,33 @@ class _Config(Wire):
     OpenStdin: bool = False
     StopSignal: str = ""
     StopTimeout: int | None = None
-    Healthcheck: _Check | None = None
+    Healthcheck: _CheckWire | None = None
 
 
-class _LogConfig(Wire):
+class _LogConfigWire(Wire):
     Type: str = ""
     Config: StrMap = None
 
 
-class _Restart(Wire):
+class _RestartWire(Wire):
     Name: str = ""
     MaximumRetryCount: int = 0
 
 
-class _Ulimit(Wire):
+class _UlimitWire(Wire):
     Name: str = ""
     Soft: int = 0
     Hard: int = 0
 
 
-class _Device(Wire):
+class _DeviceWire(Wire):
     PathOnHost: str = ""
 
 
-class _HostSettings(Wire):
+class _HostSettingsWire(Wire):
     NetworkMode: str = ""
-    RestartPolicy: _Restart | None = None
-    LogConfig: _LogConfig | None = None
+    RestartPolicy: _RestartWire | None = None
+    LogConfig: _LogConfigWire | None = None
     Dns: StrList = None
     DnsSearch: StrList = None
     ExtraHosts: StrList = None
@@ -94,32 +94,32 @@ class _HostSettings(Wire):
     Memory: int = 0
     PidsLimit: int | None = None
     Sysctls: StrMap = None
-    Ulimits: list[_Ulimit] | None = None
-    Devices: list[_Device] | None = None
+    Ulimits: list[_UlimitWire] | None = None
+    Devices: list[_DeviceWire] | None = None
 
 
-class _NetworkSettings(Wire):
+class _NetworkSettingsWire(Wire):
     SandboxID: str = ""
     SandboxKey: str = ""
     Networks: dict[str, EndpointSettings | None] | None = None
 
 
-class _Inspect(Wire):
+class _InspectWire(Wire):
     Id: str = ""
     Name: str = ""
     Path: str = ""
     Args: StrList = None
-    State: _State | None = None
+    State: _StateWire | None = None
     Image: str = ""
     RestartCount: int = 0
-    Config: _Config | None = None
-    HostConfig: _HostSettings | None = None
-    NetworkSettings: _NetworkSettings | None = None
+    Config: _ConfigWire | None = None
+    HostConfig: _HostSettingsWire | None = None
+    NetworkSettings: _NetworkSettingsWire | None = None
     Mounts: list[Mount] | None = None
 
 
-def _process(c: _Inspect, config: _Config) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Returns entrypoint and command; ``Path`` and ``Args`` hold the started command, unsplit."""
+def _process(c: _InspectWire, config: _ConfigWire) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Returns a container's entrypoint and command, falling back to ``Path`` and ``Args`` for the command."""
     entrypoint, command = tuple(config.Entrypoint or ()), tuple(config.Cmd or ())
     if not entrypoint and not command and c.Path:
         command = (c.Path, *(c.Args or ()))
@@ -127,15 +127,15 @@ def _process(c: _Inspect, config: _Config) -> tuple[tuple[str, ...], tuple[str, 
 
 
 def container_detail(json: Json) -> ContainerDetail:
-    """Decodes a container's inspect response; raises ``BadAnswer`` if it is not an object."""
-    c = convert(json, _Inspect)
-    state = c.State or _State()
-    config = c.Config or _Config()
-    host = c.HostConfig or _HostSettings()
-    net = c.NetworkSettings or _NetworkSettings()
-    log = host.LogConfig or _LogConfig()
-    restart = host.RestartPolicy or _Restart()
-    health = state.Health or _HealthLog()
+    """Decodes a container's inspect response; raises ``BadResponse`` if it is not an object."""
+    c = convert(json, _InspectWire)
+    state = c.State or _StateWire()
+    config = c.Config or _ConfigWire()
+    host = c.HostConfig or _HostSettingsWire()
+    net = c.NetworkSettings or _NetworkSettingsWire()
+    log = host.LogConfig or _LogConfigWire()
+    restart = host.RestartPolicy or _RestartWire()
+    health = state.Health or _HealthLogWire()
     entrypoint, command = _process(c, config)
     return ContainerDetail(
         id=c.Id,

@@ -1,4 +1,4 @@
-"""Info of one engine: ``GET /info`` and ``GET /version``."""
+"""Decodes a Docker engine's responses to ``GET /info`` and ``GET /version``."""
 
 from __future__ import annotations
 
@@ -9,54 +9,54 @@ from backends.wire import rfc3339
 from backends.wire.lenient import ObjectDecoder, StrList, Wire
 
 
-class _Plugins(Wire):
+class _PluginsWire(Wire):
     Volume: StrList = None
     Network: StrList = None
     Log: StrList = None
 
 
-class _Index(Wire):
+class _IndexWire(Wire):
     Name: str = ""
     Secure: bool = True
 
 
-class _Registry(Wire):
+class _RegistryWire(Wire):
     InsecureRegistryCIDRs: StrList = None
-    IndexConfigs: dict[str, _Index | None] | None = None
+    IndexConfigs: dict[str, _IndexWire | None] | None = None
     Mirrors: StrList = None
 
 
-class _Remote(Wire):
+class _RemoteWire(Wire):
     NodeID: str = ""
     Addr: str = ""
 
 
-class _Identified(Wire):
+class _IdentifiedWire(Wire):
     ID: str = ""
 
 
-class _InfoSwarm(Wire):
+class _InfoSwarmWire(Wire):
     NodeID: str = ""
     NodeAddr: str = ""
     LocalNodeState: str = ""
     ControlAvailable: bool = False
     Error: str = ""
-    RemoteManagers: list[_Remote] | None = None
+    RemoteManagers: list[_RemoteWire] | None = None
     Nodes: int = 0
     Managers: int = 0
-    Cluster: _Identified | None = None
+    Cluster: _IdentifiedWire | None = None
 
 
-class _Pool(Wire):
+class _PoolWire(Wire):
     Base: str = ""
     Size: int = 0
 
 
-class _Firewall(Wire):
+class _FirewallWire(Wire):
     Driver: str = ""
 
 
-class _Info(Wire):
+class _InfoWire(Wire):
     ID: str = ""
     Name: str = ""
     ServerVersion: str = ""
@@ -75,18 +75,18 @@ class _Info(Wire):
     DefaultRuntime: str = ""
     Runtimes: dict[str, Any] | None = None
     InitBinary: str = ""
-    ContainerdCommit: _Identified | None = None
-    RuncCommit: _Identified | None = None
+    ContainerdCommit: _IdentifiedWire | None = None
+    RuncCommit: _IdentifiedWire | None = None
     Containers: int = 0
     ContainersRunning: int = 0
     ContainersPaused: int = 0
     ContainersStopped: int = 0
     Images: int = 0
-    Plugins: _Plugins | None = None
+    Plugins: _PluginsWire | None = None
     SecurityOptions: StrList = None
     Warnings: StrList = None
     Labels: StrList = None
-    RegistryConfig: _Registry | None = None
+    RegistryConfig: _RegistryWire | None = None
     HttpProxy: str = ""
     HttpsProxy: str = ""
     NoProxy: str = ""
@@ -99,29 +99,29 @@ class _Info(Wire):
     MemoryLimit: bool = True
     SwapLimit: bool = True
     PidsLimit: bool = True
-    DefaultAddressPools: list[_Pool] | None = None
-    FirewallBackend: _Firewall | None = None
+    DefaultAddressPools: list[_PoolWire] | None = None
+    FirewallBackend: _FirewallWire | None = None
     SystemTime: str = ""
-    Swarm: _InfoSwarm | None = None
+    Swarm: _InfoSwarmWire | None = None
 
 
-class _Component(Wire):
+class _ComponentWire(Wire):
     Name: str = ""
     Version: str = ""
 
 
-class _Version(Wire):
+class _VersionWire(Wire):
     Version: str = ""
     ApiVersion: str = ""
     MinAPIVersion: str = ""
-    Components: list[_Component] | None = None
+    Components: list[_ComponentWire] | None = None
 
 
-_INFO = ObjectDecoder(_Info)
-_VERSION = ObjectDecoder(_Version)
+_INFO = ObjectDecoder(_InfoWire)
+_VERSION = ObjectDecoder(_VersionWire)
 
 
-def _membership(s: _InfoSwarm) -> SwarmMembership:
+def _membership(s: _InfoSwarmWire) -> SwarmMembership:
     return SwarmMembership(
         node_id=s.NodeID,
         node_addr=s.NodeAddr,
@@ -136,15 +136,15 @@ def _membership(s: _InfoSwarm) -> SwarmMembership:
 
 
 def engine_info(info: bytes, version: bytes) -> EngineInfo:
-    """Decodes the responses of ``/info`` and ``/version``; raises ``BadAnswer``.
+    """Decodes the responses of ``/info`` and ``/version``; raises ``BadResponse`` if either is malformed.
 
     ``version`` is empty if it was not requested.
     """
     i = _INFO.decode(info)
-    v = _VERSION.decode(version) if version else _Version()
+    v = _VERSION.decode(version) if version else _VersionWire()
     parts = {c.Name.lower(): c.Version for c in v.Components or ()}
-    plugins = i.Plugins or _Plugins()
-    registry = i.RegistryConfig or _Registry()
+    plugins = i.Plugins or _PluginsWire()
+    registry = i.RegistryConfig or _RegistryWire()
     indexes = (registry.IndexConfigs or {}).items()
     security = tuple(i.SecurityOptions or ())
     return EngineInfo(
@@ -204,5 +204,5 @@ def engine_info(info: bytes, version: bytes) -> EngineInfo:
         rootless=any(o.split(",")[0] == "name=rootless" for o in security),
         system_time=rfc3339.parse(i.SystemTime),
         utc_offset=rfc3339.utc_offset(i.SystemTime),
-        swarm=_membership(i.Swarm or _InfoSwarm()),
+        swarm=_membership(i.Swarm or _InfoSwarmWire()),
     )

@@ -1,4 +1,4 @@
-"""Events: ``GET /events``, one JSON object a line."""
+"""Decodes Docker events (``GET /events``), which arrive as one JSON object per line."""
 
 from __future__ import annotations
 
@@ -9,25 +9,25 @@ from backends.redaction import redacted_text
 from backends.wire.lenient import ObjectDecoder, StrMap, Wire
 
 
-class _Actor(Wire):
+class _ActorWire(Wire):
     ID: str = ""
     Attributes: StrMap = None
 
 
-class _Event(Wire):
+class _EventWire(Wire):
     Type: str = ""
     Action: str = ""
-    Actor: _Actor | None = None
+    Actor: _ActorWire | None = None
     scope: str = "local"
     time: int = 0
     timeNano: int = 0
 
 
-_EVENT = ObjectDecoder(_Event)
+_EVENT = ObjectDecoder(_EventWire)
 
 
-def _event(e: _Event, node_id: str) -> Event:
-    actor = e.Actor or _Actor()
+def _event(e: _EventWire, node_id: str) -> Event:
+    actor = e.Actor or _ActorWire()
     attributes = actor.Attributes or {}
     return Event(
         time=e.timeNano / 1e9 if e.timeNano else float(e.time),
@@ -44,5 +44,5 @@ def _event(e: _Event, node_id: str) -> Event:
 
 
 def events(data: bytes, node_id: str) -> list[Event]:
-    """Decodes complete event lines from the engine of ``node_id``; raises ``BadAnswer`` for a malformed line."""
+    """Decodes complete event lines from the engine of ``node_id``; raises ``BadResponse`` for a malformed line."""
     return [_event(e, node_id) for e in _EVENT.decode_lines(data) if e.Type]

@@ -32,7 +32,7 @@ class _Unrepairable(Exception):
 
 
 def _malformed(error: Exception) -> BadResponse:
-    return BadResponse("The engine's answer is not the JSON that belongs there.", original=str(error))
+    return BadResponse("The engine's response is not the expected JSON.", original=str(error))
 
 
 def _loads(data: bytes) -> object:
@@ -89,7 +89,7 @@ def _repair_fields(value: dict[str, object], expected: type[msgspec.Struct]) -> 
 
 
 def convert(value: object, expected: type[_W]) -> _W:
-    """Converts decoded JSON to ``expected``, dropping invalid parts; raises ``BadAnswer`` if it is not an object."""
+    """Converts decoded JSON to ``expected``, dropping invalid fields. Raises ``BadResponse`` for a non-object."""
     try:
         return msgspec.convert(_repair(value, expected), expected, strict=False)
     except (_Unrepairable, msgspec.ValidationError) as error:
@@ -97,7 +97,7 @@ def convert(value: object, expected: type[_W]) -> _W:
 
 
 class ObjectDecoder(Generic[_W]):
-    """Decodes a single object."""
+    """Decodes a JSON object from the Engine API into a struct, dropping fields that have the wrong type."""
 
     def __init__(self, expected: type[_W]) -> None:
         self._type = expected
@@ -107,14 +107,14 @@ class ObjectDecoder(Generic[_W]):
         return msgspec.json.Decoder(self._type)
 
     def decode(self, data: bytes | msgspec.Raw) -> _W:
-        """Decodes the object, dropping invalid parts; raises ``BadAnswer`` if it is not an object."""
+        """Decodes one JSON object, dropping invalid fields; raises ``BadResponse`` if it is not an object."""
         try:
             return self._decoder.decode(data)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             return convert(_loads(bytes(data)), self._type)
 
     def decode_lines(self, data: bytes) -> list[_W]:
-        """Decodes one object per line (NDJSON); skips empty lines. Raises ``BadAnswer`` for a malformed line."""
+        """Decodes one object per line (NDJSON); skips empty lines. Raises ``BadResponse`` for a malformed line."""
         try:
             return self._decoder.decode_lines(data)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -128,9 +128,9 @@ class ListDecoder(Generic[_W]):
         self._item_decoder = ObjectDecoder(expected)
 
     def decode(self, data: bytes) -> Iterator[_W]:
-        """Yields the valid objects, decoding each lazily so that a long list is in memory only once.
+        """Yields the valid objects of a JSON array one at a time, which keeps memory use low for long lists.
 
-        Raises ``BadAnswer`` for anything but a JSON array.
+        Raises ``BadResponse`` for anything but a JSON array or ``null``.
         """
         try:
             parts = _ARRAY.decode(data)
@@ -138,7 +138,7 @@ class ListDecoder(Generic[_W]):
             loaded = _loads(data)
             if not isinstance(loaded, list):
                 raise BadResponse(
-                    "The engine's answer is not the list that belongs there.", original=str(loaded)[:400]
+                    "The engine's response is not the expected list.", original=str(loaded)[:400]
                 ) from None
             parts = [msgspec.Raw(msgspec.json.encode(item)) for item in loaded]
         for part in parts or ():

@@ -1,4 +1,4 @@
-"""Networks: ``GET /networks`` and ``GET /networks/ID?verbose=true``."""
+"""Decodes networks from the Engine API: ``GET /networks`` and ``GET /networks/ID?verbose=true``."""
 
 from __future__ import annotations
 
@@ -7,24 +7,24 @@ from backends.wire import rfc3339
 from backends.wire.lenient import ListDecoder, ObjectDecoder, StrMap, Wire
 
 
-class _IpamConfig(Wire):
+class _IpamConfigWire(Wire):
     Subnet: str = ""
     IPRange: str = ""
     Gateway: str = ""
     AuxiliaryAddresses: StrMap = None
 
 
-class _Ipam(Wire):
+class _IpamWire(Wire):
     Driver: str = "default"
     Options: StrMap = None
-    Config: list[_IpamConfig] | None = None
+    Config: list[_IpamConfigWire] | None = None
 
 
-class _ConfigFrom(Wire):
+class _ConfigFromWire(Wire):
     Network: str = ""
 
 
-class _Endpoint(Wire):
+class _NetworkEndpointWire(Wire):
     Name: str = ""
     EndpointID: str = ""
     MacAddress: str = ""
@@ -32,35 +32,35 @@ class _Endpoint(Wire):
     IPv6Address: str = ""
 
 
-class _Peer(Wire):
+class _PeerWire(Wire):
     Name: str = ""
     IP: str = ""
 
 
-class _Network(Wire):
+class _NetworkWire(Wire):
     Id: str = ""
     Name: str = ""
     Created: str = ""
     Scope: str = "local"
     Driver: str = ""
     EnableIPv6: bool = False
-    IPAM: _Ipam | None = None
+    IPAM: _IpamWire | None = None
     Internal: bool = False
     Attachable: bool = False
     Ingress: bool = False
-    ConfigFrom: _ConfigFrom | None = None
+    ConfigFrom: _ConfigFromWire | None = None
     ConfigOnly: bool = False
-    Containers: dict[str, _Endpoint | None] | None = None
+    Containers: dict[str, _NetworkEndpointWire | None] | None = None
     Options: StrMap = None
     Labels: StrMap = None
-    Peers: list[_Peer] | None = None
+    Peers: list[_PeerWire] | None = None
 
 
-_NETWORKS = ListDecoder(_Network)
-_NETWORK = ObjectDecoder(_Network)
+_NETWORKS = ListDecoder(_NetworkWire)
+_NETWORK = ObjectDecoder(_NetworkWire)
 
 
-def _endpoint(key: str, entry: _Endpoint, node_id: str) -> Endpoint:
+def _endpoint(key: str, entry: _NetworkEndpointWire, node_id: str) -> Endpoint:
     # Docker lists a network's load balancer as "lb-NETWORK", and an endpoint without a container as "ep-ID"
     balancer = key.startswith("lb-")
     return Endpoint(
@@ -74,8 +74,8 @@ def _endpoint(key: str, entry: _Endpoint, node_id: str) -> Endpoint:
     )
 
 
-def _network(n: _Network, node_id: str, *, inspected: bool) -> Network:
-    ipam = n.IPAM or _Ipam()
+def _network(n: _NetworkWire, node_id: str, *, inspected: bool) -> Network:
+    ipam = n.IPAM or _IpamWire()
     return Network(
         id=n.Id,
         name=n.Name,
@@ -106,13 +106,16 @@ def _network(n: _Network, node_id: str, *, inspected: bool) -> Network:
 
 
 def networks(data: bytes, node_id: str) -> list[Network]:
-    """Decodes the networks that the engine of ``node_id`` lists, without endpoints.
+    """Decodes the network list of node ``node_id``, without endpoints.
 
-    Raises ``BadAnswer`` if ``data`` is not a list.
+    Raises ``BadResponse`` if ``data`` is not a list.
     """
     return [_network(n, node_id, inspected=False) for n in _NETWORKS.decode(data) if n.Id]
 
 
 def network(data: bytes, node_id: str) -> Network:
-    """Decodes one network with the endpoints and peers that the engine of ``node_id`` knows; raises ``BadAnswer``."""
+    """Decodes a network's inspect response from node ``node_id``, including endpoints and peers.
+
+    Raises ``BadResponse`` if ``data`` is not a JSON object.
+    """
     return _network(_NETWORK.decode(data), node_id, inspected=True)

@@ -1,4 +1,4 @@
-"""Nodes: ``GET /nodes``."""
+"""Decodes the swarm's nodes from the Engine API (``GET /nodes``)."""
 
 from __future__ import annotations
 
@@ -9,58 +9,58 @@ from backends.wire.lenient import ListDecoder, StrMap, Wire
 from backends.wire.service_json import LimitsWire, PlatformWire, generic
 
 
-class _NodeSpec(Wire):
+class _NodeSpecWire(Wire):
     Name: str = ""
     Role: str = "worker"
     Availability: str = "active"
     Labels: StrMap = None
 
 
-class _Plugin(Wire):
+class _PluginWire(Wire):
     Type: str = ""
     Name: str = ""
 
 
-class _Engine(Wire):
+class _EngineWire(Wire):
     EngineVersion: str = ""
     Labels: StrMap = None
-    Plugins: list[_Plugin] | None = None
+    Plugins: list[_PluginWire] | None = None
 
 
-class _Description(Wire):
+class _DescriptionWire(Wire):
     Hostname: str = ""
     Platform: PlatformWire | None = None
     Resources: LimitsWire | None = None
-    Engine: _Engine | None = None
+    Engine: _EngineWire | None = None
 
 
-class _NodeStatus(Wire):
+class _NodeStatusWire(Wire):
     State: str = "unknown"
     Message: str = ""
     Addr: str = ""
 
 
-class _Manager(Wire):
+class _ManagerWire(Wire):
     Leader: bool = False
     Reachability: str = "unknown"
     Addr: str = ""
 
 
-class _Node(Wire):
+class _NodeWire(Wire):
     ID: str = ""
     Version: Version | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
-    Spec: _NodeSpec | None = None
-    Description: _Description | None = None
-    Status: _NodeStatus | None = None
-    ManagerStatus: _Manager | None = None
+    Spec: _NodeSpecWire | None = None
+    Description: _DescriptionWire | None = None
+    Status: _NodeStatusWire | None = None
+    ManagerStatus: _ManagerWire | None = None
 
 
-_NODES = ListDecoder(_Node)
+_NODES = ListDecoder(_NodeWire)
 
 
-def _address(n: _Node) -> str:
+def _address(n: _NodeWire) -> str:
     """Returns the node's address, or its Raft address for a manager that reports 0.0.0.0."""
     seen = n.Status.Addr if n.Status else ""
     if seen in ("", "0.0.0.0", "127.0.0.1") and n.ManagerStatus and n.ManagerStatus.Addr:
@@ -69,13 +69,13 @@ def _address(n: _Node) -> str:
     return seen
 
 
-def _node(n: _Node) -> Node:
-    spec = n.Spec or _NodeSpec()
-    description = n.Description or _Description()
-    engine = description.Engine or _Engine()
+def _node(n: _NodeWire) -> Node:
+    spec = n.Spec or _NodeSpecWire()
+    description = n.Description or _DescriptionWire()
+    engine = description.Engine or _EngineWire()
     platform = description.Platform or PlatformWire()
     size = description.Resources or LimitsWire()
-    status = n.Status or _NodeStatus()
+    status = n.Status or _NodeStatusWire()
     m = n.ManagerStatus
     return Node(
         id=n.ID,
@@ -102,5 +102,5 @@ def _node(n: _Node) -> Node:
 
 
 def nodes(data: bytes) -> list[Node]:
-    """Decodes all nodes; raises ``BadAnswer`` if ``data`` is not a list."""
+    """Decodes the response of ``GET /nodes``; raises ``BadResponse`` if it is not a list."""
     return [_node(n) for n in _NODES.decode(data) if n.ID]

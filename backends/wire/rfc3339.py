@@ -6,8 +6,7 @@ from datetime import UTC, datetime
 
 
 def parse(text: str | None) -> float | None:
-    """Parses a time into seconds since the epoch; returns ``None`` for an empty text, Go's zero time, or anything
-    else."""
+    """Parses a timestamp into seconds since the epoch; returns ``None`` if it is empty, invalid or Go's zero time."""
     if not text or text.startswith("0001-01-01"):
         return None
     try:
@@ -20,7 +19,7 @@ def parse(text: str | None) -> float | None:
 
 
 def utc_offset(text: str) -> float:
-    """The seconds by which the zone of a time is ahead of UTC; 0 where it has none, or cannot be read."""
+    """Returns a timestamp's UTC offset in seconds; 0 if it is missing or invalid."""
     try:
         offset = datetime.fromisoformat(text).utcoffset()
     except ValueError:

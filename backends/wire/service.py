@@ -1,4 +1,4 @@
-"""Services: ``GET /services?status=true``."""
+"""Decodes services from the Engine API (``GET /services?status=true``)."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _SERVICES = ListDecoder(ServiceWire)
 
 
 def image_of(task: TaskTemplate | None) -> str:
-    """Returns the image of a task, or the remote of a plugin service."""
+    """Returns the image of a task, or the remote plugin reference for a plugin service."""
     if task is None:
         return ""
     if task.ContainerSpec is not None:
@@ -98,7 +98,6 @@ def _restart(policy: RestartPolicyWire | None) -> RestartPolicy:
 
 
 def resources(wire: ResourcesWire | None) -> Resources:
-    """Returns limits and reservations."""
     limits = (wire and wire.Limits) or LimitsWire()
     reserved = (wire and wire.Reservations) or LimitsWire()
     return Resources(
@@ -213,5 +212,5 @@ def _service(s: ServiceWire) -> Service:
 
 
 def services(data: bytes) -> list[Service]:
-    """Decodes all services with their counts; raises ``BadAnswer`` if ``data`` is not a list."""
+    """Decodes all services, including their task counts; raises ``BadResponse`` if ``data`` is not a list."""
     return [_service(s) for s in _SERVICES.decode(data) if s.ID]

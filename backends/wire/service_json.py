@@ -1,4 +1,4 @@
-"""Services as the Engine API writes them: one struct per object, fields by the API's own names."""
+"""Structs that mirror the Engine API's service objects, with the API's field names."""
 
 from __future__ import annotations
 
@@ -9,20 +9,16 @@ from backends.wire.lenient import StrList, StrMap, Wire
 
 
 class VolumeDriverWire(Wire):
-    """``DriverConfig`` of a volume mount."""
-
     Name: str = ""
     Options: StrMap = None
 
 
 class VolumeOptionsWire(Wire):
-    """``VolumeOptions`` of a mount."""
-
     DriverConfig: VolumeDriverWire | None = None
 
 
 class MountWire(Wire):
-    """Entry of ``Mounts``."""
+    """An entry of a service's ``ContainerSpec.Mounts`` in the Engine API."""
 
     Type: str = "volume"
     Source: str = ""
@@ -32,7 +28,7 @@ class MountWire(Wire):
 
 
 class ConfigRefWire(Wire):
-    """Entry of ``Configs``."""
+    """A service's reference to a config: an entry of ``ContainerSpec.Configs``."""
 
     ConfigID: str = ""
     ConfigName: str = ""
@@ -40,7 +36,7 @@ class ConfigRefWire(Wire):
 
 
 class SecretRefWire(Wire):
-    """Entry of ``Secrets``."""
+    """A service's reference to a secret: an entry of ``ContainerSpec.Secrets``."""
 
     SecretID: str = ""
     SecretName: str = ""
@@ -48,7 +44,7 @@ class SecretRefWire(Wire):
 
 
 class HealthcheckWire(Wire):
-    """``Healthcheck``; nanoseconds."""
+    """A service's health check settings. Durations are in nanoseconds."""
 
     Test: StrList = None
     Interval: int = 0
@@ -83,27 +79,27 @@ class PluginSpecWire(Wire):
 
 
 class DiscreteWire(Wire):
-    """``DiscreteResourceSpec``: a count of one resource kind."""
+    """The Engine API's ``DiscreteResourceSpec``: a generic resource given as a count, such as ``GPU=2``."""
 
     Kind: str = ""
     Value: int = 0
 
 
 class NamedWire(Wire):
-    """``NamedResourceSpec``: a single named resource."""
+    """The Engine API's ``NamedResourceSpec``: a generic resource given by name, such as ``GPU=UUID1``."""
 
     Kind: str = ""
 
 
 class GenericWire(Wire):
-    """Entry of ``GenericResources``: one of the two is set."""
+    """Entry of ``GenericResources``. Exactly one field is set."""
 
     DiscreteResourceSpec: DiscreteWire | None = None
     NamedResourceSpec: NamedWire | None = None
 
 
 def generic(entries: list[GenericWire] | None) -> tuple[tuple[str, int], ...]:
-    """Returns (kind, count) of generic resources."""
+    """Sums up generic resources, such as GPUs, into (kind, count) pairs."""
     counts: dict[str, int] = {}
     for entry in entries or ():
         if entry.DiscreteResourceSpec is not None:
@@ -117,7 +113,7 @@ def generic(entries: list[GenericWire] | None) -> tuple[tuple[str, int], ...]:
 
 
 class LimitsWire(Wire):
-    """``Limits`` or ``Reservations``, or what a node has."""
+    """A service's ``Limits`` or ``Reservations``, or a node's total resources."""
 
     NanoCPUs: int = 0
     MemoryBytes: int = 0
@@ -131,7 +127,7 @@ class ResourcesWire(Wire):
 
 
 class RestartPolicyWire(Wire):
-    """``RestartPolicy``; nanoseconds."""
+    """A service's restart policy. Durations are in nanoseconds."""
 
     Condition: str = "any"
     Delay: int | None = None
@@ -140,8 +136,6 @@ class RestartPolicyWire(Wire):
 
 
 class SpreadWire(Wire):
-    """``Spread`` of a placement preference."""
-
     SpreadDescriptor: str = ""
 
 
@@ -164,7 +158,7 @@ class PlacementWire(Wire):
 
 
 class NetworkTargetWire(Wire):
-    """Network of a spec."""
+    """A service's attachment to a network: an entry of ``Networks`` in its spec."""
 
     Target: str = ""
     Aliases: StrList = None
@@ -191,7 +185,7 @@ class ReplicatedJobWire(Wire):
 
 
 class ModeWire(Wire):
-    """``Mode``: one of the four is set."""
+    """A service's mode (replicated, global or job). Exactly one field is set."""
 
     Replicated: ReplicatedWire | None = None
     Global: dict[str, Any] | None = None
@@ -200,7 +194,7 @@ class ModeWire(Wire):
 
 
 class RolloutWire(Wire):
-    """``UpdateConfig`` or ``RollbackConfig``; nanoseconds."""
+    """``UpdateConfig`` or ``RollbackConfig``. Durations are in nanoseconds."""
 
     Parallelism: int = 0
     Delay: int = 0
@@ -211,7 +205,7 @@ class RolloutWire(Wire):
 
 
 class PortWire(Wire):
-    """Port of ``EndpointSpec`` or ``Endpoint``."""
+    """A published port of a service: an entry of ``EndpointSpec.Ports`` or ``Endpoint.Ports``."""
 
     Protocol: str = "tcp"
     TargetPort: int = 0
@@ -225,7 +219,7 @@ class EndpointSpecWire(Wire):
 
 
 class ServiceSpec(Wire):
-    """``Spec`` (and ``PreviousSpec``)."""
+    """A service's ``Spec`` or ``PreviousSpec`` in the Engine API."""
 
     Name: str = ""
     Labels: StrMap = None
@@ -238,14 +232,14 @@ class ServiceSpec(Wire):
 
 
 class VirtualIPWire(Wire):
-    """Entry of ``VirtualIPs``."""
+    """A service's virtual IP on one network: an entry of ``Endpoint.VirtualIPs``."""
 
     NetworkID: str = ""
     Addr: str = ""
 
 
 class EndpointWire(Wire):
-    """``Endpoint``: the allocator's result for the spec."""
+    """A service's ``Endpoint``: the ports and virtual IPs that the swarm has allocated to it."""
 
     Spec: EndpointSpecWire | None = None
     Ports: list[PortWire] | None = None
@@ -260,7 +254,7 @@ class UpdateStatusWire(Wire):
 
 
 class ServiceStatusWire(Wire):
-    """``ServiceStatus``, only with ``?status=true``."""
+    """A service's task counts, which the engine returns only for ``GET /services?status=true``."""
 
     RunningTasks: int = 0
     DesiredTasks: int = 0
@@ -272,7 +266,7 @@ class JobStatusWire(Wire):
 
 
 class ServiceWire(Wire):
-    """Row of ``GET /services``."""
+    """One service in the response of ``GET /services``."""
 
     ID: str = ""
     Version: Version | None = None

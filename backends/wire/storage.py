@@ -1,4 +1,4 @@
-"""Volumes, images, configs and secrets."""
+"""Decodes volumes, images, configs and secrets from the Engine API."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from backends.wire.common import NameOnly, Version
 from backends.wire.lenient import ListDecoder, ObjectDecoder, StrList, StrMap, Wire
 
 
-class _Usage(Wire):
+class _UsageWire(Wire):
     Size: int = -1
 
 
-class _Volume(Wire):
+class _VolumeWire(Wire):
     Name: str = ""
     Driver: str = "local"
     Mountpoint: str = ""
@@ -23,14 +23,14 @@ class _Volume(Wire):
     Scope: str = "local"
     Labels: StrMap = None
     Options: StrMap = None
-    UsageData: _Usage | None = None
+    UsageData: _UsageWire | None = None
 
 
-class _Volumes(Wire):
-    Volumes: list[_Volume] | None = None
+class _VolumesWire(Wire):
+    Volumes: list[_VolumeWire] | None = None
 
 
-class _Image(Wire):
+class _ImageWire(Wire):
     Id: str = ""
     ParentId: str = ""
     RepoTags: StrList = None
@@ -40,7 +40,7 @@ class _Image(Wire):
     Labels: StrMap = None
 
 
-class _StoredSpec(Wire):
+class _StoredSpecWire(Wire):
     Name: str = ""
     Labels: StrMap = None
     Data: str = ""
@@ -48,21 +48,21 @@ class _StoredSpec(Wire):
     Templating: NameOnly | None = None
 
 
-class _Stored(Wire):
+class _StoredWire(Wire):
     ID: str = ""
     Version: Version | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
-    Spec: _StoredSpec | None = None
+    Spec: _StoredSpecWire | None = None
 
 
-_VOLUMES = ObjectDecoder(_Volumes)
-_IMAGES = ListDecoder(_Image)
-_STORED = ListDecoder(_Stored)
+_VOLUMES = ObjectDecoder(_VolumesWire)
+_IMAGES = ListDecoder(_ImageWire)
+_STORED = ListDecoder(_StoredWire)
 
 
 def volumes(data: bytes, node_id: str) -> list[Volume]:
-    """Decodes the volumes of one node (``GET /volumes``); raises ``BadAnswer``."""
+    """Decodes the volumes of one node (``GET /volumes``); raises ``BadResponse`` if malformed."""
     return [
         Volume(
             name=v.Name,
@@ -81,8 +81,10 @@ def volumes(data: bytes, node_id: str) -> list[Volume]:
 
 
 def images(data: bytes, node_id: str) -> list[Image]:
-    """Decodes the images of one node (``GET /images/json?all=true``); raises ``BadAnswer``. Intermediate images, which
-    ``docker images`` hides, are only kept as ancestors."""
+    """Decodes the images of one node (``GET /images/json?all=true``); raises ``BadResponse`` if malformed.
+
+    Intermediate images, which ``docker images`` hides, appear only in the ``ancestors`` of other images.
+    """
     listed = [i for i in _IMAGES.decode(data) if i.Id]
     parents = {i.Id: i.ParentId for i in listed}
     with_children = set(parents.values())
@@ -111,12 +113,12 @@ def _ancestors(image_id: str, parents: dict[str, str]) -> tuple[str, ...]:
 
 
 def _size(data: str) -> int:
-    """Counts the bytes encoded by the base64 text ``data``."""
+    """Returns the decoded size in bytes of the base64 text ``data``."""
     return len(data) * 3 // 4 - data.count("=", -2)
 
 
 def configs(data: bytes) -> list[Config]:
-    """Decodes configs without their content (``GET /configs``); raises ``BadAnswer``."""
+    """Decodes configs without their content (``GET /configs``); raises ``BadResponse`` if malformed."""
     return [
         Config(
             id=c.ID,
@@ -129,7 +131,7 @@ def configs(data: bytes) -> list[Config]:
             updated=rfc3339.parse(c.UpdatedAt),
         )
         for c in _STORED.decode(data)
-        if c.ID and (spec := c.Spec or _StoredSpec())
+        if c.ID and (spec := c.Spec or _StoredSpecWire())
     ]
 
 
@@ -140,7 +142,7 @@ def config_content(json: Json) -> bytes:
 
 
 def secrets(data: bytes) -> list[Secret]:
-    """Decodes secrets (``GET /secrets``); raises ``BadAnswer``."""
+    """Decodes secrets (``GET /secrets``); raises ``BadResponse`` if malformed."""
     return [
         Secret(
             id=s.ID,
@@ -153,5 +155,5 @@ def secrets(data: bytes) -> list[Secret]:
             updated=rfc3339.parse(s.UpdatedAt),
         )
         for s in _STORED.decode(data)
-        if s.ID and (spec := s.Spec or _StoredSpec())
+        if s.ID and (spec := s.Spec or _StoredSpecWire())
     ]

@@ -1,4 +1,4 @@
-"""Settings of the swarm: ``GET /swarm``."""
+"""Decodes the swarm's settings from the Engine API (``GET /swarm``)."""
 
 from __future__ import annotations
 
@@ -8,47 +8,47 @@ from backends.wire.common import Version, seconds
 from backends.wire.lenient import ObjectDecoder, StrList, Wire
 
 
-class _Orchestration(Wire):
+class _OrchestrationWire(Wire):
     TaskHistoryRetentionLimit: int | None = None
 
 
-class _Dispatcher(Wire):
+class _DispatcherWire(Wire):
     HeartbeatPeriod: int = 5_000_000_000
 
 
-class _CA(Wire):
+class _CAWire(Wire):
     NodeCertExpiry: int = 0
 
 
-class _Encryption(Wire):
+class _EncryptionWire(Wire):
     AutoLockManagers: bool = False
 
 
-class _SwarmSpec(Wire):
-    Orchestration: _Orchestration | None = None
-    Dispatcher: _Dispatcher | None = None
-    CAConfig: _CA | None = None
-    EncryptionConfig: _Encryption | None = None
+class _SwarmSpecWire(Wire):
+    Orchestration: _OrchestrationWire | None = None
+    Dispatcher: _DispatcherWire | None = None
+    CAConfig: _CAWire | None = None
+    EncryptionConfig: _EncryptionWire | None = None
 
 
-class _TLS(Wire):
+class _TLSWire(Wire):
     TrustRoot: str = ""
 
 
-class _Swarm(Wire):
+class _SwarmWire(Wire):
     ID: str = ""
     Version: Version | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
-    Spec: _SwarmSpec | None = None
-    TLSInfo: _TLS | None = None
+    Spec: _SwarmSpecWire | None = None
+    TLSInfo: _TLSWire | None = None
     RootRotationInProgress: bool = False
     DefaultAddrPool: StrList = None
     SubnetSize: int = 0
     DataPathPort: int = 0
 
 
-_SWARM = ObjectDecoder(_Swarm)
+_SWARM = ObjectDecoder(_SwarmWire)
 
 
 def _expires(pem: str) -> float | None:
@@ -67,10 +67,12 @@ def _expires(pem: str) -> float | None:
 
 
 def swarm(data: bytes, certificate: bool = True) -> Swarm:
-    """Decodes the swarm's settings without join tokens; raises ``BadAnswer``. Reading the ``certificate`` takes
-    10 ms the first time."""
+    """Decodes the swarm's settings without join tokens; raises ``BadResponse`` if malformed.
+
+    With ``certificate``, also reads the root certificate's expiry time, which takes 10 ms the first time.
+    """
     s = _SWARM.decode(data)
-    spec = s.Spec or _SwarmSpec()
+    spec = s.Spec or _SwarmSpecWire()
     limit = spec.Orchestration.TaskHistoryRetentionLimit if spec.Orchestration else None
     return Swarm(
         id=s.ID,

@@ -1,4 +1,4 @@
-"""Tasks: ``GET /tasks``."""
+"""Decodes swarm tasks from the Engine API (``GET /tasks``)."""
 
 from __future__ import annotations
 
@@ -11,67 +11,67 @@ from backends.wire.service import resources
 from backends.wire.service_json import PluginSpecWire, ResourcesWire
 
 
-class _ContainerStatus(Wire):
+class _ContainerStatusWire(Wire):
     ContainerID: str = ""
     PID: int = 0
     ExitCode: int = 0
 
 
-class _TaskStatus(Wire):
+class _TaskStatusWire(Wire):
     Timestamp: str = ""
     State: str = "new"
     Message: str = ""
     Err: str = ""
-    ContainerStatus: _ContainerStatus | None = None
+    ContainerStatus: _ContainerStatusWire | None = None
 
 
-class _ContainerImage(Wire):
+class _ContainerImageWire(Wire):
     Image: str = ""
 
 
-class _AttachmentSpec(Wire):
+class _AttachmentSpecWire(Wire):
     ContainerID: str = ""
 
 
-class _TaskSpec(Wire):
-    ContainerSpec: _ContainerImage | None = None
+class _TaskSpecWire(Wire):
+    ContainerSpec: _ContainerImageWire | None = None
     PluginSpec: PluginSpecWire | None = None
-    NetworkAttachmentSpec: _AttachmentSpec | None = None
+    NetworkAttachmentSpec: _AttachmentSpecWire | None = None
     Resources: ResourcesWire | None = None
 
 
-class _AttachedNetwork(Wire):
+class _AttachedNetworkWire(Wire):
     ID: str = ""
     Spec: NameOnly | None = None
 
 
-class _Attachment(Wire):
-    Network: _AttachedNetwork | None = None
+class _AttachmentWire(Wire):
+    Network: _AttachedNetworkWire | None = None
     Addresses: StrList = None
 
 
-class _Task(Wire):
+class _TaskWire(Wire):
     ID: str = ""
     JobIteration: Version | None = None
     Version: Version | None = None
     CreatedAt: str = ""
     UpdatedAt: str = ""
     Labels: StrMap = None
-    Spec: _TaskSpec | None = None
+    Spec: _TaskSpecWire | None = None
     ServiceID: str = ""
     Slot: int = 0
     NodeID: str = ""
-    Status: _TaskStatus | None = None
+    Status: _TaskStatusWire | None = None
     DesiredState: str = "running"
-    NetworksAttachments: list[_Attachment] | None = None
+    NetworksAttachments: list[_AttachmentWire] | None = None
 
 
-_TASKS = ListDecoder(_Task)
+_TASKS = ListDecoder(_TaskWire)
 _NONE = Resources()
 
 
 def tasks(data: bytes) -> list[Task]:
-    """Decodes all tasks, past ones included; raises ``BadAnswer`` if ``data`` is not a list.
+    """Decodes all tasks, past ones included; raises ``BadResponse`` if ``data`` is not a list.
 
     A standalone container attached to an overlay has a task without a service, listed only with the filter
     ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
@@ -83,7 +83,7 @@ def tasks(data: bytes) -> list[Task]:
     for t in _TASKS.decode(data):
         if not t.ID:
             continue
-        status = t.Status or _TaskStatus()
+        status = t.Status or _TaskStatusWire()
         container = status.ContainerStatus
         spec = t.Spec
         image = ""
@@ -123,14 +123,14 @@ def tasks(data: bytes) -> list[Task]:
     return result
 
 
-def _resources(spec: _TaskSpec | None, shared: dict[Resources, Resources]) -> Resources | None:
+def _resources(spec: _TaskSpecWire | None, shared: dict[Resources, Resources]) -> Resources | None:
     if spec is None or spec.Resources is None:
         return _NONE if spec is not None else None
     decoded = resources(spec.Resources)
     return shared.setdefault(decoded, decoded)
 
 
-def _networks(attachments: list[_Attachment], pool: StringPool) -> tuple[TaskAttachment, ...]:
+def _networks(attachments: list[_AttachmentWire], pool: StringPool) -> tuple[TaskAttachment, ...]:
     return tuple(
         TaskAttachment(
             network_id=pool.text(a.Network.ID),

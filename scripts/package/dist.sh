@@ -63,7 +63,9 @@ make_share() {
   printed zsh/vendor-completions/_dnet-tui completion zsh
   printed fish/vendor_completions.d/dnet-tui.fish completion fish
   printed doc/dnet-tui/examples/config.toml config --sample
-  cp -r LICENSE README.md CHANGELOG.md docs "$doc/"
+  cp -r LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs "$doc/"
+  # Only the pictures that the manual shows.
+  grep -ohP '\]\((\.\./)?\Kscreenshots/[^)]+' README.md docs/*.md | sort -u | xargs cp --parents -t "$doc"
   mv "$folder/licenses.txt" "$doc/"
   chmod -R u=rwX,go=rX "$folder"
 }

@@ -23,14 +23,14 @@ if [ -L "$self" ]; then self=$(readlink -f "$self"); fi
 python=${self%/*}/python/bin/dnet-tui
 
 # Whether it runs here is asked of the loader, which takes a millisecond; the cause is only looked for if it does not.
-if ! said=$("$python" -V 2>&1); then
+if ! output=$("$python" -V 2>&1); then
   [ -e "$python" ] || refuse "the folder python beside $self is missing; unpack the whole tarball, and link to this file"
   [ "$(uname -sm)" = "Linux @MACHINE@" ] || refuse "this build is for Linux @MACHINE@, not for $(uname -sm)"
   [ -x "$python" ] || refuse "$python may not be executed; unpack it on a file system that is mounted without noexec"
   found=$(getconf GNU_LIBC_VERSION 2>/dev/null) || found="none"
-  case $found$said in
+  case $found$output in
   none* | *GLIBC_*) refuse "this build needs glibc @GLIBC@ or newer, and this system has ${found#glibc }; use the container image" ;;
-  *) refuse "its Python does not start here: $(printf %s "${said:-no reason given}" | head -n 1)" ;;
+  *) refuse "its Python does not start here: $(printf %s "${output:-no reason given}" | head -n 1)" ;;
   esac
 fi
 exec "$python" -I -B -m dnet_tui "$@"

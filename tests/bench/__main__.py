@@ -7,15 +7,15 @@ import os
 import subprocess
 import sys
 
-from tests.bench import beside, figures, folder, keys, measure, nodes, profile, soak
+from tests.bench import beside, folder, keys, measure, metrics, nodes, profile, soak
 from tests.bench.flood import flood
 
 
 def main() -> None:
-    """Measures and prints, row by row, since a whole run takes minutes."""
+    """Runs all benchmarks and prints each row when it is ready, since a full run takes minutes."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
     parser.add_argument("--quick", action="store_true", help="1,000 containers only, fewer starts")
-    parser.add_argument("--alone", action="store_true", help="without lazydocker beside it")
+    parser.add_argument("--alone", action="store_true", help="skip the comparison with lazydocker")
     options = parser.parse_args()
     shell, version = measure.help_time()
     print(f"--help {shell:.0f} ms, --version {version:.0f} ms (whole process, shell included)\n")
@@ -23,16 +23,16 @@ def main() -> None:
     print()
     keys.link()
     keys.effects(1000 if options.quick else 10_000)
-    print(f"a change of one row without the strip of events: {measure.row_alone(1000):.0f} B")
+    print(f"one changed row, without the event strip: {measure.row_alone(1000):.0f} B")
     print(
-        "\na log that is followed: "
+        "\nfollowing a log:        "
         + f"{'lines/s':>8} sent {'shown':>8} | {'skipped':>9} | key p50 {'p90':>6} ms | CPU %"
     )
     for rate in (0, 1000, 20_000, 100_000):
-        told = flood(rate)
+        result = flood(rate)
         print(
-            f"{'':>24}{told.sent:>8,.0f}      {told.shown:>8,.0f} | {told.skipped:>9,} |"
-            f" {told.key_p50:>7.1f} {told.key_p90:>6.1f}    | {told.cpu:>5.1f}",
+            f"{'':>24}{result.sent:>8,.0f}      {result.shown:>8,.0f} | {result.skipped:>9,} |"
+            f" {result.key_p50:>7.1f} {result.key_p90:>6.1f}    | {result.cpu:>5.1f}",
             flush=True,
         )
     tasks = 1000 if options.quick else 10_000
@@ -49,11 +49,11 @@ def main() -> None:
     print()
     nodes.table([1, 30] if options.quick else [1, 30, 300])
     print()
-    figures.table(*((10, 1000) if options.quick else (100, 10_000)))
+    metrics.table(*((10, 1000) if options.quick else (100, 10_000)))
     if not options.quick:
         print(f"\n{profile.profile()}\n\n{soak.soak()}", flush=True)
     if os.geteuid() == 0 and not options.quick:
-        print("\nwhat reading takes on a node, beside docker's stats", flush=True)
+        print("\ncost of collecting metrics on a node, compared with docker stats", flush=True)
         subprocess.run([sys.executable, "-m", "tests.lab.watcher_bench"], check=False)
 
 

@@ -1,4 +1,4 @@
-"""The simulated engine as a process of its own, steered over its socket."""
+"""Runs the simulated engine in a separate process, controlled over its socket."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class _Connection(http.client.HTTPConnection):
 
     def connect(self) -> None:
         self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        # Without a limit first: with one, an engine that has many connections waiting is not waited for.
+        # Connect before setting the timeout: with one, connect() fails at once when the listen backlog is full.
         self.sock.connect(self._path)
         self.sock.settimeout(self.timeout)
 
@@ -53,8 +53,8 @@ class BenchEngine:
         self._process.kill()
         self._folder.cleanup()
 
-    def ask(self, method: str, path: str, body: bytes | None = None) -> bytes:
-        """Sends a request; returns the body of the answer."""
+    def request(self, method: str, path: str, body: bytes | None = None) -> bytes:
+        """Sends a request and returns the response body."""
         connection = _Connection(self.socket)
         try:
             connection.request(method, path, body)
@@ -63,14 +63,14 @@ class BenchEngine:
             connection.close()
 
     def counters(self) -> tuple[dict[str, int], dict[str, int]]:
-        """Requests and bytes by path since the last reset, without our own."""
-        found = json.loads(self.ask("GET", "/_fake/counters"))
-        return found["requests"], found["bytes"]
+        """Returns requests and bytes by path since the last reset, excluding control requests."""
+        counters = json.loads(self.request("GET", "/_fake/counters"))
+        return counters["requests"], counters["bytes"]
 
     def reset(self) -> None:
-        """Counters to nothing."""
-        self.ask("POST", "/_fake/reset")
+        """Resets the counters."""
+        self.request("POST", "/_fake/reset")
 
     def flip(self, container: str) -> None:
         """Changes one container's state."""
-        self.ask("POST", f"/_fake/flip?container={container}")
+        self.request("POST", f"/_fake/flip?container={container}")

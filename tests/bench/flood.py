@@ -1,4 +1,4 @@
-"""A log that never rests: whether keys are still answered, what of it is taken in, and what is said of the rest."""
+"""Log flood: key latency, lines displayed and lines skipped."""
 
 from __future__ import annotations
 
@@ -18,31 +18,31 @@ _SKIPPED = re.compile(r"([\d,]+) skipped")
 
 @dataclass(slots=True)
 class Flood:
-    """Milliseconds, percent of a core, lines a second; ``nan`` is what never came."""
+    """Results in milliseconds, percent of a core and lines per second; ``nan`` means a timeout."""
 
     sent: float = NAN
-    """Lines that the engine sent, by its own account."""
+    """Lines per second that the engine sent."""
     shown: float = NAN
-    """Lines a second, by the screen."""
+    """Lines per second, as shown on screen."""
     skipped: int = 0
-    """Lines that the screen says were skipped."""
+    """Skipped lines, as shown on screen."""
     cpu: float = NAN
     rss: float = NAN
     keys: list[float] = field(default_factory=list)
 
     @property
     def key_p50(self) -> float:
-        """Median of key to repaint."""
+        """Median time from key press to repaint."""
         return percentile(self.keys, 0.5)
 
     @property
     def key_p90(self) -> float:
-        """Nine of ten keys are repainted within this."""
+        """90th percentile of the time from key press to repaint."""
         return percentile(self.keys, 0.9)
 
 
 def flood(rate: int, *, keys: int = 40, window: float = 5.0) -> Flood:
-    """Follows the log of one container at ``rate`` lines a second, and stops and follows it by keys."""
+    """Follows one container's log at ``rate`` lines per second, pausing and resuming it with keys."""
     out = Flood()
     with BenchEngine(20) as engine, DNET.start(engine) as app:
         if app.when(lambda data: visible(data).count(b"svc-0") >= 3) is None:
@@ -50,15 +50,15 @@ def flood(rate: int, *, keys: int = 40, window: float = 5.0) -> Flood:
         app.send(b"l")
         if app.when(lambda data: b"following" in visible(data)) is None:
             return out
-        engine.ask("POST", f"/_fake/flood?lines={rate}")
+        engine.request("POST", f"/_fake/flood?lines={rate}")
         time.sleep(3)
-        before, sent, began = app.cpu_seconds(), _lines(engine), time.perf_counter()
+        before, sent, started = app.cpu_seconds(), _lines(engine), time.perf_counter()
         time.sleep(window)
-        took = time.perf_counter() - began
+        took = time.perf_counter() - started
         out.cpu = (app.cpu_seconds() - before) / took * 100
         out.sent = (_lines(engine) - sent) / took
         for number in range(keys):
-            key = _press(app, _UP, b"stopped") if number % 2 == 0 else _press(app, _END, b"following")
+            key = _press(app, _UP, b"paused") if number % 2 == 0 else _press(app, _END, b"following")
             out.keys.append(key)
             time.sleep(0.11 + 0.013 * (number % 7))  # not in step with the frames
         out.rss = app.rss() / 1e6
@@ -69,15 +69,15 @@ def flood(rate: int, *, keys: int = 40, window: float = 5.0) -> Flood:
 
 
 def _lines(engine: BenchEngine) -> int:
-    return int(engine.ask("GET", "/_fake/flood"))
+    return int(engine.request("GET", "/_fake/flood"))
 
 
-def _press(app: TerminalProgram, key: bytes, word: bytes) -> float:
+def _press(app: TerminalProgram, key: bytes, expected: bytes) -> float:
     offset = app.written
     sent = app.send(key)
-    return ms(sent, app.when(lambda data: word in visible(data), offset=offset, timeout=5))
+    return ms(sent, app.when(lambda data: expected in visible(data), offset=offset, timeout=5))
 
 
 def _number(pattern: re.Pattern[str], shown: str, missing: float) -> float:
-    found = pattern.search(shown)
-    return float(found[1].replace(",", "")) if found else missing
+    match = pattern.search(shown)
+    return float(match[1].replace(",", "")) if match else missing

@@ -1,4 +1,4 @@
-"""Keys in a folder with many files: the container is simulated, the list and its keys are real."""
+"""Key latency in the file browser, in a simulated container with many files."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.bench.client import DNET, listed
 from tests.bench.engine import BenchEngine
 from tests.bench.terminal import visible
 
-#: Files that are packed at once: the simulated engine answers nothing else meanwhile.
+#: Files per upload: the simulated engine is blocked while it unpacks them.
 _PART = 5000
 
 
@@ -20,7 +20,9 @@ def keys(files: int, presses: int = 60) -> tuple[float, list[float]]:
     with BenchEngine(10) as engine, DNET.start(engine) as app:
         (name,) = measure.first_containers(engine, 1)
         for first in range(0, files, _PART):
-            engine.ask("PUT", f"/containers/{name}/archive?path=/", _packed(range(first, min(first + _PART, files))))
+            engine.request(
+                "PUT", f"/containers/{name}/archive?path=/", _packed(range(first, min(first + _PART, files)))
+            )
         app.when(listed)
         time.sleep(2)
         offset = app.written

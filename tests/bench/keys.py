@@ -1,5 +1,6 @@
-"""``python -m tests.bench.keys [CONTAINERS]``: how soon each key of the main lists shows its effect, the first time
-that it is pressed, and the bytes that typing and repainting take."""
+"""``python -m tests.bench.keys [CONTAINERS]``: latency of the first press of each key in the main lists, and the bytes
+sent for typing and repainting.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +23,7 @@ from tui.frame.input_guard import IDLE_TIME
 
 _VIEWS = {"containers": b"6", "services": b"3", "networks": b"5", "nodes": b"2"}
 _OTHER_VIEWS = {"Overview": b"1", "tasks": b"4", "stacks": b"7", "topology": b"8", "events": b"9"}
-#: Actions that give the terminal away (``tests.lab.shell_bench`` times them), or end the program.
+#: Actions that hand over the terminal (``tests.lab.shell_bench`` times them) or exit.
 _LEAVING = ("shell", "attach", "quit", "suspend", "editor")
 
 
@@ -34,12 +35,16 @@ def _keys(view: str) -> dict[str, bytes]:
     sent |= {f"ctrl+{chr(96 + code)}": bytes([code]) for code in range(1, 27)}
     sent |= {"enter": b"\r", "tab": b"\t", "f2": b"\x1bOQ"}
     keymap = keymap_of(Settings())[0]
-    found = {key: keymap.resolve(key, view=view, kind=Kind(view[:-1]), pane="list") for key in sent}
-    return {one.id: sent[key] for key, one in found.items() if one and not any(word in one.id for word in _LEAVING)}
+    actions = {key: keymap.resolve(key, view=view, kind=Kind(view[:-1]), pane="list") for key in sent}
+    return {
+        action.id: sent[key]
+        for key, action in actions.items()
+        if action and not any(word in action.id for word in _LEAVING)
+    }
 
 
 def _effect(app: TerminalProgram, key: bytes) -> tuple[float, bool]:
-    """Milliseconds to the first answer, and whether that was the sign that it is being worked on."""
+    """Returns the milliseconds to the first output, and whether that output was the busy indicator."""
     offset = app.written
     took = ms(app.send(key), app.when(bool, offset=offset, timeout=1.0))
     app.rest(0.12, 0.6)
@@ -47,33 +52,33 @@ def _effect(app: TerminalProgram, key: bytes) -> tuple[float, bool]:
 
 
 def effects(count: int) -> None:
-    """Prints the median and the slowest keys. One of them saves the list into the working folder."""
+    """Prints the median latency and the slowest keys. One of the keys saves the list to the working directory."""
     times: dict[str, float] = {}
-    signs = 0
+    busy_count = 0
     with BenchEngine(count) as engine, chdir(engine.folder), DNET.start(engine, DNET_TUI_SSH="false") as app:
         app.when(listed)
         time.sleep(5)
         for view, tab in _VIEWS.items():
             for action, key in _keys(view).items():
                 if action not in times:
-                    # Behind a question, keys count only once the keyboard was still.
+                    # After a prompt, keys are ignored until the keyboard has been idle.
                     for back, still in ((b"\x1b", 0.1), (b"\x1b", IDLE_TIME + 0.1), (tab, 0.1)):
                         app.send(back)
                         time.sleep(still)
                     app.rest(0.05, 0.6)
-                    times[action], sign = _effect(app, key)
-                    signs += sign
+                    times[action], busy = _effect(app, key)
+                    busy_count += busy
     seen = sorted(((took, action) for action, took in times.items() if took == took), reverse=True)
     print(
-        f"{len(seen)} keys at {count:,} containers, to their effect: median {seen[len(seen) // 2][0]:.0f} ms; slowest",
+        f"{len(seen)} keys at {count:,} containers, latency: median {seen[len(seen) // 2][0]:.0f} ms; slowest",
         ", ".join(f"{action} {took:.0f}" for took, action in seen[:5]),
     )
-    print(f"  {signs} said 'working...' first")
-    print("  nothing to change for", ", ".join(action for action, took in times.items() if took != took) or "none")
+    print(f"  {busy_count} showed 'working...' first")
+    print("  no output for", ", ".join(action for action, took in times.items() if took != took) or "none")
 
 
 def _through(app: TerminalProgram, offset: int) -> float:
-    """The time at which all that was written after an offset would be through the slow link, and the key with it."""
+    """Returns when the output after an offset would have crossed the slow link, including the key's round trip."""
     through = 0.0
     for at, size in app.pieces(offset):
         through = max(through, at) + size / RATE
@@ -81,16 +86,16 @@ def _through(app: TerminalProgram, offset: int) -> float:
 
 
 def _over_link(app: TerminalProgram, key: bytes) -> str:
-    """Bytes for a key, and seconds until the last would be through. No key is a full repaint."""
-    offset, began = app.written, app.send(key)
+    """Returns the bytes sent for a key and their transfer time. An empty key triggers a full repaint."""
+    offset, started = app.written, app.send(key)
     if not key:
         os.kill(app.process.pid, signal.SIGCONT)
     app.rest(0.12)
-    return f"{app.written - offset:,} B, {_through(app, offset) - began:.2f} s"
+    return f"{app.written - offset:,} B, {_through(app, offset) - started:.2f} s"
 
 
 def _held(app: TerminalProgram) -> str:
-    """Seconds for which the screen goes on after ``j`` was held down for three."""
+    """Returns how long the screen keeps updating after ``j`` was held down for three seconds."""
     offset = app.written
     for _ in range(90):
         time.sleep(1 / 30)
@@ -100,7 +105,7 @@ def _held(app: TerminalProgram) -> str:
 
 
 def _walk(engine: BenchEngine, columns: int, rows: int) -> dict[str, str]:
-    found = {}
+    results = {}
     with DNET.start(engine, columns=columns, rows=rows) as app:
         app.when(listed)
         for name in first_containers(engine, 20):
@@ -110,18 +115,18 @@ def _walk(engine: BenchEngine, columns: int, rows: int) -> dict[str, str]:
             app.send(tab)
             time.sleep(1.5)
             offset = app.written
-            found[f"full repaint: {view}"] = _over_link(app, b"")
+            results[f"full repaint: {view}"] = _over_link(app, b"")
             whole = app.since(offset)
             text = len(re.sub(rb"\s+", b"", visible(whole)))
-            found[f"{view}: characters alone; by `ssh -C`"] = f"{text:,}; {len(zlib.compress(whole)):,} B"
+            results[f"{view}: text only; with `ssh -C`"] = f"{text:,}; {len(zlib.compress(whole)):,} B"
         _over_link(app, b"6")
         for name, key in (
-            ("the cursor moves", b"j"),
-            ("a description", b"\r"),
+            ("move the cursor", b"j"),
+            ("describe an object", b"\r"),
             ("back", b"\x1b"),
-            ("another list", b"3"),
+            ("switch to another list", b"3"),
         ):
-            found[name] = _over_link(app, key)
+            results[name] = _over_link(app, key)
         for name, key, text in (
             ("the filter", b"/", b"stack"),
             ("a command", b":", b"service"),
@@ -131,19 +136,19 @@ def _walk(engine: BenchEngine, columns: int, rows: int) -> dict[str, str]:
             app.send(key)
             time.sleep(1)
             letters = [_over_link(app, bytes([one])) for one in text]
-            found[f"a letter in {name}"] = sorted(letters, key=lambda one: (len(one), one))[len(text) // 2]
+            results[f"a letter in {name}"] = sorted(letters, key=lambda one: (len(one), one))[len(text) // 2]
             _over_link(app, b"\x1b")
     for setting in ("false", "true"):
         with DNET.start(engine, columns=columns, rows=rows, DNET_TUI_SLOW_LINK=setting) as app:
             app.when(listed)
             time.sleep(4)
-            found[f"after `j` was held for 3 s, `slow_link = {setting}`"] = _held(app)
-    return found
+            results[f"after `j` was held for 3 s, `slow_link = {setting}`"] = _held(app)
+    return results
 
 
 def link() -> None:
-    """Prints bytes by what is done and size of the terminal."""
-    print("| through 64 kbit/s, 200 ms there and back | 80x24 | 160x48 | 200x60 |\n|--|--|--|--|")
+    """Prints bytes by action and terminal size."""
+    print("| 64 kbit/s, 200 ms round trip | 80x24 | 160x48 | 200x60 |\n|--|--|--|--|")
     with BenchEngine(1000) as engine:
         walks = [_walk(engine, *size) for size in ((80, 24), (160, 48), (200, 60))]
     for name in walks[0]:

@@ -21,7 +21,7 @@ NAN = float("nan")
 
 @dataclass(slots=True)
 class Sample:
-    """Milliseconds, megabytes, percent of a core, bytes; ``nan`` is what never came."""
+    """Results in milliseconds, megabytes, percent of a core and bytes; ``nan`` means a timeout."""
 
     rss: float = NAN
     cpu: float = NAN
@@ -34,12 +34,14 @@ class Sample:
 
 
 def start(engine: BenchEngine, client: Client, rest: float = 0.0) -> tuple[float, float, float]:
-    """Milliseconds from exec to the first characters, to the first list, and to the effect of a key pressed at that
-    list; then it may go on for ``rest`` seconds."""
+    """Returns the milliseconds from exec to the first output, the first list and the first handled key.
+
+    The program then keeps running for ``rest`` seconds.
+    """
     with client.start(engine) as app:
         first = app.when(lambda data: bool(visible(data).strip()))
         shown = app.when(listed)
-        time.sleep(0.02)  # the rest of that picture
+        time.sleep(0.02)  # let the frame finish
         offset = app.written
         app.send(b"\x1b[B")
         moved = app.when(client.moved, offset=offset, timeout=5)
@@ -48,20 +50,19 @@ def start(engine: BenchEngine, client: Client, rest: float = 0.0) -> tuple[float
 
 
 def starts(cases: Sequence[tuple[Client, int]], rounds: int) -> list[list[float]]:
-    """Medians of :func:`start` for each program and number of containers. They take turns, so that all meet the same
-    machine."""
+    """Returns the medians of :func:`start` for each case. Runs alternate, so that all see the same machine load."""
     with contextlib.ExitStack() as stack:
         engines = [stack.enter_context(BenchEngine(count)) for _, count in cases]
         runs: list[list[tuple[float, ...]]] = [[] for _ in cases]
         for _ in range(1 + rounds):  # the first warms the page cache
-            for (client, _), engine, found in zip(cases, engines, runs, strict=True):
-                found.append(start(engine, client))
-                time.sleep(0.5)  # the engine ends what it was asked
-    return [[percentile(times, 0.5) for times in zip(*found[1:], strict=True)] for found in runs]
+            for (client, _), engine, results in zip(cases, engines, runs, strict=True):
+                results.append(start(engine, client))
+                time.sleep(0.5)  # let the engine finish pending requests
+    return [[percentile(times, 0.5) for times in zip(*results[1:], strict=True)] for results in runs]
 
 
 def ms(since: float, at: float | None) -> float:
-    """Milliseconds between two times; ``nan`` where the second never came."""
+    """Returns the milliseconds between two times; ``nan`` if the second is ``None``."""
     return NAN if at is None else (at - since) * 1000
 
 
@@ -74,27 +75,29 @@ def press(app: TerminalProgram, client: Client, count: int) -> list[float]:
         seen = app.when(client.moved, offset=offset, timeout=3)
         times.append(ms(sent, seen))
         if sum(one != one for one in times) > 3:
-            break  # it answers no more
+            break  # no longer responding
         time.sleep(0.05 + 0.013 * (number % 5))  # not in step with the frames
     return times
 
 
 def keys(cases: Sequence[tuple[Client, int, float]], rounds: int) -> list[list[float]]:
-    """Times of :func:`press` for each program, number of containers and rate of events. They take turns, each alone on
-    the machine. A program that stops answering gets no further turn."""
+    """Returns the times of :func:`press` for each program, container count and event rate.
+
+    Runs alternate, one program at a time. A program that stops responding is not run again.
+    """
     times: list[list[float]] = [[] for _ in cases]
     for _ in range(rounds):
-        for (client, count, rate), found in zip(cases, times, strict=True):
-            if percentile(found, 0.5) != math.inf:
+        for (client, count, rate), results in zip(cases, times, strict=True):
+            if percentile(results, 0.5) != math.inf:
                 with BenchEngine(count, rate) as engine, client.start(engine) as app:
                     app.when(listed)
                     time.sleep(4)
-                    found += press(app, client, 40)
+                    results += press(app, client, 40)
     return times
 
 
 def keys_in(view: str, count: int) -> list[float]:
-    """Milliseconds from key to repaint in another list of ``count`` containers' engine."""
+    """Returns the milliseconds from key press to repaint in a view, with ``count`` containers."""
     with BenchEngine(count) as engine, DNET.start(engine, view) as app:
         app.when(lambda data: view.rstrip("s").upper().encode() in data.upper())
         time.sleep(4)
@@ -102,8 +105,8 @@ def keys_in(view: str, count: int) -> list[float]:
 
 
 def first_containers(engine: BenchEngine, count: int) -> list[str]:
-    """Names of the containers that stand at the top of the list."""
-    rows = json.loads(engine.ask("GET", "/containers/json?all=1"))
+    """Returns the names of the containers at the top of the list."""
+    rows = json.loads(engine.request("GET", "/containers/json?all=1"))
     return sorted(row["Names"][0].lstrip("/") for row in rows)[:count]
 
 
@@ -142,7 +145,7 @@ def flips(engine: BenchEngine, app: TerminalProgram, times: int = 6) -> tuple[li
 
 
 def row_alone(count: int) -> float:
-    """Bytes drawn for the change of one row where the screen has no strip of events: below 24 rows."""
+    """Returns the bytes sent for a change of one row, on a screen too short (23 rows) for the event strip."""
     with BenchEngine(count) as engine, DNET.start(engine, rows=23) as app:
         app.when(listed)
         time.sleep(4)
@@ -166,15 +169,15 @@ def help_time(runs: int = 7) -> tuple[float, float]:
     for option in ("--help", "--version"):
         times = []
         for _ in range(runs):
-            began = time.perf_counter()
+            started = time.perf_counter()
             os.spawnv(os.P_WAIT, "/bin/sh", ["sh", "-c", f"{sys.executable} -m tui.cli {option} >/dev/null"])
-            times.append((time.perf_counter() - began) * 1000)
+            times.append((time.perf_counter() - started) * 1000)
         out.append(statistics.median(times))
     return out[0], out[1]
 
 
 def percentile(values: Sequence[float], part: float) -> float:
-    """The quantile of values, of which one that never came counts as endless; nan where there are none."""
+    """Returns a quantile, counting timeouts (nan) as infinite; nan if there are no values."""
     if not values:
         return NAN
     values = [value if value == value else float("inf") for value in values]
@@ -182,5 +185,5 @@ def percentile(values: Sequence[float], part: float) -> float:
 
 
 def median(values: Sequence[float]) -> float:
-    """Median, or nan of nothing."""
+    """Returns the median; nan if there are no values."""
     return statistics.median(values) if values else NAN

@@ -1,7 +1,7 @@
-"""Cost of a swarm's nodes over SSH: ``python -m tests.bench.nodes [NUMBER ...]``, 1, 30 and 300 by default.
+"""Cost of connecting to nodes over SSH: ``python -m tests.bench.nodes [NUMBER ...]`` (default: 1, 30 and 300).
 
-The machines, their SSH servers and engines are simulated in a process of their own. The client is another, which wants
-the containers of all nodes: once without a screen, and once the whole program from its launch.
+The hosts, SSH servers and engines are simulated in one process. A second process lists the containers of all nodes:
+once without the UI, and once as the full program from launch.
 """
 
 from __future__ import annotations
@@ -26,30 +26,30 @@ from backends.ssh.target import NodeMapping
 from backends.swarm import SwarmCluster
 from backends.transport.base import transport_for
 from tests.bench.measure import median, ms
-from tests.bench.ssh_nodes import BOXES, address, name, serving, start
+from tests.bench.ssh_nodes import CONTAINERS_PER_NODE, address, name, serving, start
 from tests.bench.terminal import screen
 
-#: Seconds of quiet before and while the cost of doing nothing is measured.
+#: Seconds to wait before measuring idle cost, and to measure it for.
 SETTLE, IDLE = 5.0, 30.0
 _LONGEST, _RUNS = 120.0, 7
 
 
 def _without_screen(folder: Path, nodes: int, idle: float = 0.0) -> list[str]:
-    """Seconds until all are listed; with ``idle`` seconds, also what is used at rest."""
-    words = [sys.executable, "-m", "tests.bench.nodes", "--client", str(folder), str(nodes), str(idle)]
-    return subprocess.run(words, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+    """Returns the seconds until all containers are listed; with ``idle`` seconds, also the idle resource usage."""
+    argv = [sys.executable, "-m", "tests.bench.nodes", "--client", str(folder), str(nodes), str(idle)]
+    return subprocess.run(argv, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
 
 
 def _with_screen(folder: Path, nodes: int) -> float:
-    """Seconds from the launch until the rule of the list counts the containers of all nodes."""
-    count = re.compile(rf"━ {nodes * BOXES:,} ")
+    """Returns the seconds from launch until the list's title counts the containers of all nodes."""
+    count = re.compile(rf"━ {nodes * CONTAINERS_PER_NODE:,} ")
     with start(folder, "ops", nodes, f"unix://{folder}/0.sock") as app:
         return ms(app.started, app.when(lambda data: count.search(screen(data)), timeout=_LONGEST)) / 1000
 
 
 def table(numbers: list[int]) -> None:
     """Measures and prints, row by row."""
-    print(f"| nodes with {BOXES} containers | all listed, {_RUNS} runs | on screen, from the launch | at rest |")
+    print(f"| nodes with {CONTAINERS_PER_NODE} containers | all listed, {_RUNS} runs | on screen, from launch | idle |")
     print("|--" * 4 + "|")
     for nodes in numbers:
         with serving(nodes) as folder:
@@ -68,18 +68,18 @@ async def _client(folder: Path, nodes: int, idle: float) -> None:
     interest = Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}))
     first = SdkEngine(transport_for(EndpointSpec(f"unix://{folder}/0.sock")))
     cluster = SwarmCluster(first, machines=lambda: machines, engine_for=SdkEngine, interest=interest)
-    began = time.monotonic()
+    started = time.monotonic()
     cluster.watch(interest)
     await cluster.start()
     async with asyncio.timeout(_LONGEST):
-        while len(cluster.snapshot.containers) < nodes * BOXES:
+        while len(cluster.snapshot.containers) < nodes * CONTAINERS_PER_NODE:
             await asyncio.sleep(0.02)
-    print(time.monotonic() - began)
+    print(time.monotonic() - started)
     if idle:
         await asyncio.sleep(SETTLE)
-        before, asked = _cpu(), cluster.budget.requests
+        before, requests = _cpu(), cluster.budget.requests
         await asyncio.sleep(idle)
-        cpu, rate = 100 * (_cpu() - before) / idle, (cluster.budget.requests - asked) / idle
+        cpu, rate = 100 * (_cpu() - before) / idle, (cluster.budget.requests - requests) / idle
         print(f"{_rss():.0f} MB, {cpu:.1f} % CPU, {rate:.1f} requests/s")
     await cluster.aclose()
 
@@ -96,11 +96,11 @@ def _rss() -> float:
 
 
 def main() -> None:
-    """Measures, or is the client of a measurement."""
+    """Runs the benchmark, or with ``--client`` its client process."""
     if sys.argv[1:2] == ["--client"]:
         asyncio.run(_client(Path(sys.argv[2]), int(sys.argv[3]), float(sys.argv[4])))
         return
-    table([int(word) for word in sys.argv[1:]] or [1, 30, 300])
+    table([int(arg) for arg in sys.argv[1:]] or [1, 30, 300])
 
 
 if __name__ == "__main__":

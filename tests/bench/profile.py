@@ -1,6 +1,6 @@
-"""Where the CPU goes under load: ``python -m tests.bench.profile [CONTAINERS [EVENTS [VIEW [SECONDS]]]]``.
+"""CPU usage by component under load: ``python -m tests.bench.profile [CONTAINERS [EVENTS [VIEW [SECONDS]]]]``.
 
-The real program runs in a terminal with a stopwatch around each part. A part does not count those that it calls.
+The real program runs in a terminal with a timer around each component. Times exclude nested components.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from tests.bench.engine import BenchEngine
 from tests.bench.terminal import TerminalProgram
 
 PARTS = {
-    "events: read": "backends.engine.streams:Reader.readable",
+    "events: read": "backends.engine.streams:Reader.on_readable",
     "events: decode": "backends.engine.streams:EventParser.feed",
-    "events: order, doubles": "backends.state.feed.listening:Listener.flush",
+    "events: order, deduplicate": "backends.state.feed.listening:EventListener.flush",
     "events: fold, describe": "backends.state.fold.fold:fold_events",
     "events: history": "backends.state.store:Store.apply",
     "listings: plan": "backends.state.feed.agenda:Agenda.next",
@@ -31,7 +31,7 @@ PARTS = {
     "indices": "backends.state.grouping:Grouping._advance",
     "health of services": "backends.state.evaluation:_ServiceHealthCache.of",
     "findings, alarms": "tui.screens.alarms:AlarmWatcher.check",
-    "figures": "backends.watcher.watchers:Watchers._publish",
+    "metrics": "backends.watcher.watchers:Watchers._publish",
     "rows": "tui.tables.model:TableModel.update",
     "frames": "tui.bridge:Bridge.flush",
     "ages": "tui.bridge:Bridge._on_tick",
@@ -42,7 +42,7 @@ PARTS = {
 class _Open(threading.local):
     def __init__(self) -> None:
         self.parts = [[0.0, 0.0]]
-        """Of each part that this thread is in: when it began, and the seconds of the parts within."""
+        """For each component on this thread's stack: its start time, and the seconds spent in nested components."""
 
 
 class Stopwatch:
@@ -53,7 +53,7 @@ class Stopwatch:
         self.reset()
 
     def reset(self) -> None:
-        self._began = time.monotonic(), time.process_time()
+        self._started = time.monotonic(), time.process_time()
         self._spent: dict[str, float] = defaultdict(float)
         self._longest: dict[str, float] = defaultdict(float)
 
@@ -61,13 +61,13 @@ class Stopwatch:
         self._open.parts.append([time.thread_time(), 0.0])
 
     def leave(self, part: str) -> None:
-        began, within = self._open.parts.pop()
-        took = time.thread_time() - began
+        started, within = self._open.parts.pop()
+        took = time.thread_time() - started
         self._open.parts[-1][1] += took
         self._spent[part] += took - within
         self._longest[part] = max(self._longest[part], took)
 
-    def around(self, part: str, work: Callable[..., Any]) -> Callable[..., Any]:
+    def wrap(self, part: str, work: Callable[..., Any]) -> Callable[..., Any]:
         def timed(*arguments: Any, **named: Any) -> Any:
             self.enter()
             try:
@@ -78,9 +78,9 @@ class Stopwatch:
         return timed
 
     def table(self) -> str:
-        seconds, whole = time.monotonic() - self._began[0], time.process_time() - self._began[1]
+        seconds, whole = time.monotonic() - self._started[0], time.process_time() - self._started[1]
         spent = {part: self._spent[part] for part in (*PARTS, "collector")}
-        spent |= {"requests, decoding answers, waking": whole - sum(spent.values()), "all": whole}
+        spent |= {"requests, decoding responses, wake-ups": whole - sum(spent.values()), "all": whole}
         lines = [f"{'':36}% of a core  longest, ms"]
         for part, took in spent.items():
             longest = f"{self._longest[part] * 1000:13.1f}" if self._longest[part] else ""
@@ -95,7 +95,7 @@ def timed_program(result: str) -> None:
     watch = Stopwatch()
     for part, path in PARTS.items():
         cut = max(path.rfind("."), path.rfind(":"))
-        setattr(pkgutil.resolve_name(path[:cut]), path[cut + 1 :], watch.around(part, pkgutil.resolve_name(path)))
+        setattr(pkgutil.resolve_name(path[:cut]), path[cut + 1 :], watch.wrap(part, pkgutil.resolve_name(path)))
     gc.callbacks.append(lambda phase, _: watch.enter() if phase == "start" else watch.leave("collector"))
     signal.signal(signal.SIGUSR1, lambda *_: watch.reset())
     signal.signal(signal.SIGUSR2, lambda *_: Path(result).write_text(watch.table()))
@@ -106,20 +106,20 @@ def profile(count: int = 10_000, rate: int = 1000, view: str = "containers", sec
     """Returns the table of parts, and the requests of that time."""
     with BenchEngine(count, rate) as engine:
         result = Path(engine.folder, "profile")
-        words, environment = DNET.command(engine, view)
+        argv, environment = DNET.command(engine, view)
         code = f"from tests.bench.profile import timed_program; timed_program({str(result)!r})"
-        with TerminalProgram([sys.executable, "-c", code, *words[words.index("-H") :]], env=environment) as app:
+        with TerminalProgram([sys.executable, "-c", code, *argv[argv.index("-H") :]], env=environment) as app:
             app.when(bool)
             time.sleep(8)
             engine.reset()
             app.process.send_signal(signal.SIGUSR1)
             time.sleep(seconds)
             app.process.send_signal(signal.SIGUSR2)
-            asked = ", ".join(f"{path} {number / seconds:.1f}" for path, number in engine.counters()[0].items())
+            requests = ", ".join(f"{path} {number / seconds:.1f}" for path, number in engine.counters()[0].items())
             time.sleep(1)
-            return f"{result.read_text()}\nrequests a second: {asked or 'none'}"
+            return f"{result.read_text()}\nrequests/s: {requests or 'none'}"
 
 
 if __name__ == "__main__":
-    given: list[Any] = [int(word) if word.isdigit() else word for word in sys.argv[1:]]
-    print(profile(*given))
+    args: list[Any] = [int(arg) if arg.isdigit() else arg for arg in sys.argv[1:]]
+    print(profile(*args))

@@ -1,7 +1,7 @@
-"""Memory after a day: ``python -m tests.bench.soak [HOURS]``.
+"""Memory usage after a day: ``python -m tests.bench.soak [HOURS]``.
 
-The real program runs in a terminal against a simulated swarm in another process. Both have the same clocks, which jump
-two minutes at a time: these bring their events, and whatever is due by then is asked for, measured and drawn.
+The real program runs in a terminal against a simulated swarm in another process. Both share a clock that jumps two
+minutes at a time. Each jump delivers its events and triggers the polls, metrics and repaints that are due.
 """
 
 from __future__ import annotations
@@ -30,22 +30,24 @@ if TYPE_CHECKING:
     from backends.api import Cluster
     from backends.fake.scenario import Scene
 
-#: Containers that stay all day, minutes of a jump, and real seconds between two.
+#: Containers that run all day, minutes per jump, and real seconds between jumps.
 _STAYING, _JUMP, _PAUSE = 100, 2, 0.08
-#: Keys of the views that are shown in turn, ten minutes each: all in each hour.
+#: Keys of the views to cycle through, ten minutes each.
 _VIEWS = b"132576"
 _real = time.time, time.monotonic
 
 
 def _minutes(folder: str) -> memoryview:
-    """Numbers that both processes share: the minute that the swarm is in, and the one that the program has reached."""
+    """Returns two shared counters: the swarm's current minute, and the minute that the program has reached."""
     with Path(folder, "minutes").open("r+b") as file:
         return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 
 
 def _churn(scene: Scene) -> Iterator[None]:
-    """A minute for each step: ten jobs with a volume come and go, a replica fails, and health is checked; every five
-    minutes a service with a network of its own replaces another one. No ID or name comes twice."""
+    """Simulates one minute per step: ten jobs with a volume start and end, a replica fails, and health checks run.
+
+    Every five minutes, a service with its own network replaces another. No ID or name is reused.
+    """
     from backends.fake import container_ops
     from backends.fake.make.container import add_container
     from backends.fake.make.network import add_network
@@ -70,29 +72,33 @@ def _churn(scene: Scene) -> Iterator[None]:
             name = f"review-{minute}"
             network = add_network(world, name, f"10.200.{minute % 251}.0/24")
             world.emit_swarm("network", "create", network, {"name": name})
-            given = spec(f"{name}_app", f"app:{minute}", stack=name, replicas=3, networks=[(network, [])])
-            services.append((scene.orchestrator.create(given), network))
+            service_spec = spec(f"{name}_app", f"app:{minute}", stack=name, replicas=3, networks=[(network, [])])
+            services.append((scene.orchestrator.create(service_spec), network))
         if len(services) > 4:
             service, network = services.popleft()
             scene.orchestrator.remove(service)
             world.schedule.advance(30)
             world.emit_swarm("network", "remove", network, {"name": world.networks.pop(network)["Name"]})
-        replicas = [box for box in host.containers.values() if "review" in box["Name"] and box["State"]["Running"]]
-        for box in replicas[:1]:
-            world.emit_container(host, box, "oom")
-            container_ops.die(world, host, box, 137)
-            scene.orchestrator.on_container_exit(box)
-        for box in staying:
+        replicas = [
+            container
+            for container in host.containers.values()
+            if "review" in container["Name"] and container["State"]["Running"]
+        ]
+        for container in replicas[:1]:
+            world.emit_container(host, container, "oom")
+            container_ops.die(world, host, container, 137)
+            scene.orchestrator.on_container_exit(container)
+        for container in staying:
             for action in ("exec_create: check", "exec_start: check", "exec_die"):
-                world.emit_container(host, box, action, execID=f"{minute}{box['Id']}")
+                world.emit_container(host, container, action, execID=f"{minute}{container['Id']}")
         world.schedule.advance(60)
         yield
 
 
 def _census() -> dict[str, int]:
-    """Entries of all collections that modules or objects hold, by their name."""
+    """Counts the entries of all collections held by modules or objects, by attribute name."""
     kinds = (dict, list, set, frozenset, deque, tuple, MappingProxyType)
-    found: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     counted: set[int] = set()
     gc.unfreeze()
     gc.collect()
@@ -100,19 +106,19 @@ def _census() -> dict[str, int]:
         kind = type(holder)
         owner = vars(holder).get("__name__") if kind is type(sys) else kind.__name__
         if kind.__name__ == "_lru_cache_wrapper":
-            found[f"cache of {holder.__qualname__}"] += holder.cache_info().currsize
+            counts[f"cache of {holder.__qualname__}"] += holder.cache_info().currsize
         elif kind is type(sys) or str(kind.__module__).startswith(("backends", "tui", "textual", "asyncio")):
-            found[f"objects of {kind.__name__}"] += 1
+            counts[f"objects of {kind.__name__}"] += 1
             slots = {name: getattr(holder, name, None) for name in getattr(kind, "__slots__", ())}
             for name, value in (slots | getattr(holder, "__dict__", {})).items():
                 if issubclass(type(value), kinds) and len(value) > 2 and id(value) not in counted:
                     counted.add(id(value))
-                    found[f"{owner}.{name}"] += len(value)
-    return {**found, "blocks of Python's memory": sys.getallocatedblocks()}
+                    counts[f"{owner}.{name}"] += len(value)
+    return {**counts, "blocks of Python's memory": sys.getallocatedblocks()}
 
 
-class _Figures:
-    """Stands in for the program that reads the load of a node."""
+class _FakeWatcher:
+    """Fake of the program that collects a node's metrics."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -121,8 +127,12 @@ class _Figures:
     async def read(self) -> bytes:
         if self._known is not None:
             await asyncio.sleep(2)
-        at, boxes = time.monotonic(), self._cluster.snapshot.containers.values()
-        now = {box.id[:ID_LENGTH]: ContainerCounters(int(at * 1e7), int(at)) for box in boxes if box.state == "running"}
+        at, containers = time.monotonic(), self._cluster.snapshot.containers.values()
+        now = {
+            container.id[:ID_LENGTH]: ContainerCounters(int(at * 1e7), int(at))
+            for container in containers
+            if container.state == "running"
+        }
         gone = tuple((self._known or set()) - now.keys())
         load = LoadReport(at, 60.0 * _JUMP, 0.1, NodeCounters(at, 4, 1 << 33, 1 << 32), now, gone)
         report = WatcherMessage(hello=Hello("python") if self._known is None else None, load=load)
@@ -137,8 +147,10 @@ class _Figures:
 
 
 def aging_program(folder: str) -> None:
-    """Runs dnet-tui with clocks that follow the swarm's. They jump only while no request is under way, which would
-    count as unanswered. SIGUSR1 writes a census."""
+    """Runs dnet-tui with clocks that follow the swarm's. SIGUSR1 writes a census.
+
+    The clocks jump only while no request is in flight, because it would time out.
+    """
     minutes = _minutes(folder)
     time.time = lambda: _real[0]() + 60 * minutes[1]
     time.monotonic = lambda: _real[1]() + 60 * minutes[1]
@@ -159,14 +171,14 @@ def aging_program(folder: str) -> None:
 
     def follow() -> None:
         names = [getattr(task.get_coro(), "__qualname__", "") for task in asyncio.all_tasks()]
-        if not any(name.endswith("._ask") for name in names):
+        if not any(name.endswith("._run_query") for name in names):
             minutes[1] = minutes[0]
         asyncio.get_running_loop().call_later(0.005, follow)
 
-    async def figures(cluster: Cluster, *_: str) -> _Figures:
-        return _Figures(cluster)
+    async def start_watcher(cluster: Cluster, *_: str) -> _FakeWatcher:
+        return _FakeWatcher(cluster)
 
-    mock.patch("backends.swarm.SwarmCluster._start_program", figures).start()
+    mock.patch("backends.swarm.SwarmCluster._start_program", start_watcher).start()
     mock.patch.object(Bridge, "start", started).start()
     main()
 
@@ -186,8 +198,8 @@ async def _day(folder: str, hours: int) -> str:
     code = f"from tests.bench.soak import aging_program; aging_program({folder!r})"
     private = {"HOME": "/nonexistent", "XDG_CONFIG_HOME": "/nonexistent", "XDG_STATE_HOME": folder}
     async with FakeServer(scene) as server:
-        words = [sys.executable, "-c", code, "-H", f"unix://{server.socket_path}", "--view", "containers"]
-        with TerminalProgram(words, env=private) as app:
+        argv = [sys.executable, "-c", code, "-H", f"unix://{server.socket_path}", "--view", "containers"]
+        with TerminalProgram(argv, env=private) as app:
             await asyncio.to_thread(app.when, listed)
             for minute in range(1, hours * 60 + 1):
                 next(churn)
@@ -208,11 +220,13 @@ async def _day(folder: str, hours: int) -> str:
                         census.unlink()
                 if minute % 60 == 0:
                     sizes.append(app.rss() / 1e6)
-    made = ", ".join(f"{events[f'{kind} create']:,} {kind}s" for kind in ("container", "volume", "service", "network"))
+    created = ", ".join(
+        f"{events[f'{kind} create']:,} {kind}s" for kind in ("container", "volume", "service", "network")
+    )
     lines = [
-        f"{hours} hours: {events.total():,} events, {events['container oom']:,} kills for memory; new: {made}",
+        f"{hours} hours: {events.total():,} events, {events['container oom']:,} OOM kills; new: {created}",
         "MB by hour: " + " ".join(f"{size:.1f}" for size in sizes),
-        f"{'what grew most, entries':44}{'hour 1':>9}{f'hour {hours // 2}':>9}{f'hour {hours}':>9}",
+        f"{'largest growth, entries':44}{'hour 1':>9}{f'hour {hours // 2}':>9}{f'hour {hours}':>9}",
     ]
     for name, _ in (counts[-1] - counts[0]).most_common(16):
         lines.append(f"{name:44}" + "".join(f"{count[name]:9,}" for count in counts))
@@ -220,7 +234,7 @@ async def _day(folder: str, hours: int) -> str:
 
 
 def soak(hours: int = 24) -> str:
-    """Returns the memory of each hour, of four at least, and what grew."""
+    """Returns a report of the memory usage per hour (at least four hours) and of the collections that grew."""
     with tempfile.TemporaryDirectory(prefix="bench-") as folder:
         return asyncio.run(_day(folder, max(4, hours)))
 

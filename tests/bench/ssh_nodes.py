@@ -1,6 +1,8 @@
-"""A Swarm of any number of simulated nodes behind one SSH server, as a process of its own: each node an address of
-the loopback network, its ``docker.sock`` that node's simulated engine. What reads its kernel is simulated, too: it
-tells all users but ``quiet`` of all containers every ``EVERY`` seconds."""
+"""A swarm of any number of simulated nodes behind one SSH server, in a separate process.
+
+Each node is a loopback address whose ``docker.sock`` leads to its simulated engine. The metrics collector is simulated
+too: it reports all containers every ``EVERY`` seconds, except to the user ``quiet``.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +35,11 @@ from backends.watcher.program import TITLE
 from backends.watcher.reports import ID_LENGTH, ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
 from tests.bench.terminal import TerminalProgram
 
-with warnings.catch_warnings(action="ignore"):  # of key types that it still knows
+with warnings.catch_warnings(action="ignore"):  # about deprecated key types
     import asyncssh
 
-#: Containers on each node, where nothing else is said, and seconds between two rounds of figures.
-BOXES, EVERY = 8, 3.0
+#: Default number of containers per node, and seconds between metrics reports.
+CONTAINERS_PER_NODE, EVERY = 8, 3.0
 
 
 def address(number: int) -> str:
@@ -50,7 +52,7 @@ def name(number: int) -> str:
     return f"node-{number:03}"
 
 
-def scene(nodes: int, boxes: int = BOXES) -> Scene:
+def scene(nodes: int, containers: int = CONTAINERS_PER_NODE) -> Scene:
     """A manager and its workers, each with a few containers."""
     world = World()
     add_cluster(world, "many")
@@ -59,8 +61,8 @@ def scene(nodes: int, boxes: int = BOXES) -> Scene:
         add_node(world, name(number), f"10.9.{number // 250}.{number % 250 + 1}", role=role, leader=not number)
         host = world.hosts[name(number)]
         add_builtin_networks(world, host)
-        for box in range(boxes):
-            add_container(world, host, f"box-{number}-{box}", "registry.example/app:1.0", age=3600.0)
+        for index in range(containers):
+            add_container(world, host, f"box-{number}-{index}", "registry.example/app:1.0", age=3600.0)
     add_network(world, "ingress", "10.255.0.0/16", ingress=True)
     return Scene(world, name(0))
 
@@ -75,12 +77,12 @@ class _Server(asyncssh.SSHServer):
 
     def unix_connection_requested(self, dest_path: str) -> Any:
         assert self._connection is not None
-        asked = self._connection.get_extra_info("sockname")[0]
-        return self._connection.forward_unix_connection(str(self._folder / f"{self._numbers[asked]}.sock"))
+        local_address = self._connection.get_extra_info("sockname")[0]
+        return self._connection.forward_unix_connection(str(self._folder / f"{self._numbers[local_address]}.sock"))
 
 
 async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> None:
-    """The program that reads a node's kernel: every container did something since the last round."""
+    """Fake metrics collector: every container's counters change in every report."""
 
     def write(report: WatcherMessage) -> None:
         process.stdout.write(msgspec.json.encode(report) + b"\n")
@@ -89,15 +91,15 @@ async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> N
         process.exit(127)
         return
     write(WatcherMessage(hello=Hello("python")))
-    chance, cpu = random.Random(ids[0]), dict.fromkeys(ids, 10**12)
-    await asyncio.sleep(chance.random() * EVERY)
+    rng, cpu = random.Random(ids[0]), dict.fromkeys(ids, 10**12)
+    await asyncio.sleep(rng.random() * EVERY)
     while not process.stdin.at_eof():
         for id in ids:
-            cpu[id] += int(chance.paretovariate(1.2) * 10**7)
+            cpu[id] += int(rng.paretovariate(1.2) * 10**7)
         node = NodeCounters(sum(cpu.values()) / 1e9, 16, 64 << 30, 20 << 30, 98 << 30, 37 << 30)
         changed = {
-            id: ContainerCounters(one, one >> 14, 1 << 30, 0.0, one >> 4, one >> 5, one >> 6, 0, 3)
-            for id, one in cpu.items()
+            id: ContainerCounters(usage, usage >> 14, 1 << 30, 0.0, usage >> 4, usage >> 5, usage >> 6, 0, 3)
+            for id, usage in cpu.items()
         }
         if process.get_extra_info("username") == "quiet":
             process.stdout.write(b"\n")
@@ -106,12 +108,12 @@ async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str]) -> N
         await asyncio.sleep(EVERY)
 
 
-async def _serve(folder: Path, nodes: int, boxes: int) -> None:
+async def _serve(folder: Path, nodes: int, containers: int) -> None:
     end = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, end.set)
     await library.load()  # no empty packets, as from sshd
-    made = scene(nodes, boxes)
-    ids = [[id[:ID_LENGTH] for id in made.world.hosts[name(number)].containers] for number in range(nodes)]
+    swarm = scene(nodes, containers)
+    ids = [[id[:ID_LENGTH] for id in swarm.world.hosts[name(number)].containers] for number in range(nodes)]
     host_key = asyncssh.generate_private_key("ssh-ed25519")
     client_key = asyncssh.generate_private_key("ssh-ed25519")
     client_key.write_private_key(str(folder / "key"))
@@ -119,10 +121,10 @@ async def _serve(folder: Path, nodes: int, boxes: int) -> None:
     client_key.write_public_key(str(folder / "authorized"))
     async with contextlib.AsyncExitStack() as stack:
         for number in range(nodes):
-            server = FakeServer(made, folder / f"{number}.sock", node=name(number))
+            server = FakeServer(swarm, folder / f"{number}.sock", node=name(number))
             await stack.enter_async_context(server)
         numbers = {address(number): number for number in range(nodes)}
-        # Keeps the port from being given away, and tells one that all addresses can have.
+        # Reserves a port for all addresses to use.
         port = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
         acceptor = await asyncssh.listen(
             list(numbers),
@@ -148,11 +150,11 @@ async def _serve(folder: Path, nodes: int, boxes: int) -> None:
 
 
 @contextlib.contextmanager
-def serving(nodes: int, boxes: int = BOXES) -> Iterator[Path]:
-    """Runs the nodes; gives the folder of their sockets and SSH's files."""
+def serving(nodes: int, containers: int = CONTAINERS_PER_NODE) -> Iterator[Path]:
+    """Runs the nodes and yields the folder with their sockets and SSH files."""
     with tempfile.TemporaryDirectory(prefix="nodes-") as folder:
-        words = [sys.executable, "-m", __name__, folder, str(nodes), str(boxes)]
-        with subprocess.Popen(words, stdout=subprocess.PIPE) as server:
+        argv = [sys.executable, "-m", __name__, folder, str(nodes), str(containers)]
+        with subprocess.Popen(argv, stdout=subprocess.PIPE) as server:
             try:
                 if not server.stdout.readline():
                     raise RuntimeError("the simulated machines did not start")
@@ -162,13 +164,13 @@ def serving(nodes: int, boxes: int = BOXES) -> Iterator[Path]:
 
 
 def start(folder: Path, user: str, nodes: int, host: str) -> TerminalProgram:
-    """dnet-tui of a user whose SSH configuration leads to the simulated nodes."""
+    """Starts dnet-tui as a user whose SSH configuration points to the simulated nodes."""
     home = folder / user
     (home / ".ssh").mkdir(parents=True, exist_ok=True)
     (home / ".ssh" / "config").write_text((folder / "config").read_text().replace("User ops", f"User {user}"))
     mappings = [f'[nodes."{name(number)}"]\nhost = "{address(number)}"\n' for number in range(nodes)]
     (home / "config.toml").write_text("".join(mappings))
-    # Without ``ssh`` in the path its configuration is read from HOME, not from the account's folder.
+    # Without ``ssh`` on the PATH, its configuration is read from HOME, not from the account's home directory.
     environment = {"HOME": str(home), "DNET_TUI_CONFIG": str(home / "config.toml"), "PATH": "/nonexistent"}
     return TerminalProgram((sys.executable, "-m", "tui.cli", "-H", host, "--view", "containers"), env=environment)
 

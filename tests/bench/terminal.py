@@ -1,4 +1,4 @@
-"""A program in a real pseudo-terminal, with every byte it writes and when."""
+"""Runs a program in a real pseudo-terminal and records its output with timestamps."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ class TerminalProgram:
         env: Mapping[str, str] | None = None,
         controlling: bool = False,
     ) -> None:
-        """``controlling`` makes the pty the program's controlling terminal: some want ``/dev/tty``."""
+        """``controlling`` makes the pty the controlling terminal, for programs that open ``/dev/tty``."""
         self._master, slave = pty.openpty()
         termios.tcsetwinsize(slave, (rows, columns))
         environment = {**os.environ, "TERM": "xterm-256color", **(env or {})}
-        for name in ("COLORTERM", "COLUMNS", "LINES"):  # the size is the pty's, whoever started us
+        for name in ("COLORTERM", "COLUMNS", "LINES"):  # use the pty's size, not the caller's
             environment.pop(name, None)
         self.started = time.perf_counter()
         self.process = subprocess.Popen(
@@ -52,7 +52,7 @@ class TerminalProgram:
         os.close(slave)
         self._data = bytearray()
         self._marks: list[tuple[float, int]] = []
-        self._news = threading.Condition()
+        self._updated = threading.Condition()
         threading.Thread(target=self._read, daemon=True, name="bench-terminal").start()
 
     def _read(self) -> None:
@@ -64,10 +64,10 @@ class TerminalProgram:
             if not chunk:
                 return
             now = time.perf_counter()
-            with self._news:
+            with self._updated:
                 self._data += chunk
                 self._marks.append((now, len(self._data)))
-                self._news.notify_all()
+                self._updated.notify_all()
 
     @property
     def written(self) -> int:
@@ -79,10 +79,10 @@ class TerminalProgram:
         return bytes(self._data[offset:])
 
     def when(self, condition: Callable[[bytes], bool], *, offset: int = 0, timeout: float = 30.0) -> float | None:
-        """The time at which what was written behind ``offset`` first fulfilled ``condition``; ``None`` if never."""
+        """Returns when the output after ``offset`` first met ``condition``; ``None`` on timeout."""
         deadline = time.perf_counter() + timeout
         seen = 0
-        with self._news:
+        with self._updated:
             while True:
                 while seen < len(self._marks):
                     at, end = self._marks[seen]
@@ -92,7 +92,7 @@ class TerminalProgram:
                 left = deadline - time.perf_counter()
                 if left <= 0:
                     return None
-                self._news.wait(left)
+                self._updated.wait(left)
 
     def pieces(self, offset: int) -> list[tuple[float, int]]:
         """Time and size of each piece of output after an offset."""
@@ -106,7 +106,7 @@ class TerminalProgram:
             pass
 
     def send(self, keys: bytes) -> float:
-        """Types; the time just before."""
+        """Sends keys and returns the time just before."""
         now = time.perf_counter()
         os.write(self._master, keys)
         return now
@@ -123,16 +123,16 @@ class TerminalProgram:
         return int(match[1]) * 1024 if match else 0
 
     def resize(self, columns: int, rows: int) -> None:
-        """Another window size."""
+        """Changes the window size."""
         fcntl.ioctl(self._master, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 
     def hang_up(self) -> None:
-        """The terminal goes away, without a signal; nothing can be read any more."""
+        """Closes the terminal without sending a signal."""
         os.close(self._master)
         self._master = -1
 
     def close(self) -> None:
-        """Ends it."""
+        """Terminates the program."""
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGTERM)
         try:
@@ -155,18 +155,20 @@ _CSI = re.compile(r"\x1b\[([0-?]*)[ -/]*([@-~])")
 
 
 def screen(data: bytes) -> str:
-    """The screen of a terminal that got ``data`` from the beginning. A frame has only the cells that differ from those
-    before, so that a word on the screen need not be one in the bytes. Only what dnet-tui sends is understood: moves
-    to a place, sideways and down, text, and erasing."""
+    """Returns the screen of a terminal that has received ``data``.
+
+    Frames contain only changed cells, so text on screen need not be contiguous in the output. Only the sequences that
+    dnet-tui sends are supported: cursor movement, text and erasing.
+    """
     shown: dict[int, dict[int, str]] = {}
     y = x = 1
-    words = _CSI.split(data.replace(b"\x1bE", b"\x1b[E").replace(b"\x1bD", b"\x1b[B").decode("utf-8", "replace"))
-    for at in range(0, len(words), 3):
-        for char in visible(words[at].encode()).decode("utf-8", "replace"):
+    tokens = _CSI.split(data.replace(b"\x1bE", b"\x1b[E").replace(b"\x1bD", b"\x1b[B").decode("utf-8", "replace"))
+    for at in range(0, len(tokens), 3):
+        for char in visible(tokens[at].encode()).decode("utf-8", "replace"):
             if char.isprintable():
                 shown.setdefault(y, {})[x] = char
                 x += 1
-        numbers, final = words[at + 1 : at + 3] or ("", "")
+        numbers, final = tokens[at + 1 : at + 3] or ("", "")
         if final == "H":
             y, x = (int(n or 1) for n in (numbers or ";").split(";"))
         elif final in ("C", "D"):

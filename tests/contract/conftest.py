@@ -1,4 +1,4 @@
-"""The engines that the contract is held against: the simulated one, and the lab's real daemons."""
+"""The engines that the contract tests run against: the simulated one, and the lab's real daemons."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ class Target:
 
     async def running(self) -> list[Container]:
         """Its running containers, the oldest first: the youngest may belong to a service that keeps failing."""
-        found = await self.engine.list(Kind.CONTAINER)
-        running = [c for c in found if isinstance(c, Container) and c.state == "running"]
+        containers = await self.engine.list(Kind.CONTAINER)
+        running = [c for c in containers if isinstance(c, Container) and c.state == "running"]
         return sorted(running, key=lambda container: container.created or 0.0)
 
     async def with_shell(self) -> str:

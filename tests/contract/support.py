@@ -7,12 +7,12 @@ import asyncio
 from backends.api import Engine, ExecRequest, ExecSession
 from backends.model import Event
 
-#: An id that nothing has.
+#: An ID that no object has.
 NOWHERE = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
 
 async def output(session: ExecSession) -> bytes:
-    """All it writes until it ends."""
+    """Returns all output until the session ends."""
     data = b""
     async with asyncio.timeout(90):
         while more := await session.read():

@@ -1,4 +1,4 @@
-"""Changes on an engine behind real HTTP: planned, sent, watched to their end, looked for after a loss."""
+"""Changes over real HTTP: planning, sending, watching convergence, rechecking after a lost response."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ from backends.model import Kind
 from backends.transport.base import transport_for
 
 KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER})
-AROUND = CommandEnvironment(environ={})
+ENVIRONMENT = CommandEnvironment(environ={})
 
 
-class Hurried:
-    """A clock that goes four times as fast, so that nobody waits for the five seconds that a service is watched."""
+class FastClock:
+    """Runs four times as fast, to shorten the five seconds for which a service is monitored."""
 
     def time(self) -> float:
         return time.time()
@@ -46,9 +46,9 @@ class Hurried:
         await asyncio.sleep(seconds / 4.0)
 
 
-async def perform(made: Plan, engine: SdkEngine, **more: Any) -> Outcome:
-    assert made.compiled is not None
-    return await send(made.compiled, engine, **more)
+async def perform(planned: Plan, engine: SdkEngine, **options: Any) -> Outcome:
+    assert planned.compiled is not None
+    return await send(planned.compiled, engine, **options)
 
 
 @dataclass
@@ -63,39 +63,39 @@ class Bench:
         """The plan of a line."""
         request = parse_line(line)
         assert isinstance(request, Request), request
-        found = await plan(request, self.cluster.snapshot, self.engine, env=AROUND)
-        assert isinstance(found, Plan), found
-        return found
+        planned = await plan(request, self.cluster.snapshot, self.engine, env=ENVIRONMENT)
+        assert isinstance(planned, Plan), planned
+        return planned
 
-    async def do(self, line: str, **more: Any) -> Outcome:
+    async def do(self, line: str, **options: Any) -> Outcome:
         """Plans and sends a line."""
-        return await perform(await self.plan(line), self.engine, reconnect=self.engine.connect, **more)
+        return await perform(await self.plan(line), self.engine, reconnect=self.engine.connect, **options)
 
-    async def to_end(self, line: str, **more: Any) -> Convergence:
+    async def to_end(self, line: str, **options: Any) -> Convergence:
         """Plans, sends and watches a line."""
         before = self.cluster.snapshot
-        made = await self.plan(line)
-        outcome = await perform(made, self.engine, **more)
+        planned = await self.plan(line)
+        outcome = await perform(planned, self.engine, **options)
         assert outcome.state is OutcomeState.DONE, outcome
-        assert made.compiled is not None
-        (target,) = watches(outcome, made.compiled, before)
+        assert planned.compiled is not None
+        (target,) = watches(outcome, planned.compiled, before)
         assert isinstance(target, Watch)
         self.cluster.watch(Interest(kinds=KINDS, services=frozenset({target.service_id})))
-        standings = [one async for one in watch_all((target,), self.cluster, clock=Hurried(), limit=300.0)]
-        return standings[-1][0]
+        updates = [update async for update in watch_all((target,), self.cluster, clock=FastClock(), limit=300.0)]
+        return updates[-1][0]
 
     async def until(self, condition: Callable[[], bool], what: str) -> None:
         """Waits for a condition; fails after a deadline."""
         end = time.monotonic() + 60.0
         while not condition():
             if time.monotonic() > end:
-                pytest.fail(f"it never came to pass: {what}")
+                pytest.fail(f"timed out waiting for {what}")
             await asyncio.sleep(0.01)
 
     def spec(self, name: str) -> dict[str, Any]:
         """A service's spec as the engine stores it."""
-        found: dict[str, Any] = self.server.world.find("service", name)["Spec"]
-        return found
+        stored: dict[str, Any] = self.server.world.find("service", name)["Spec"]
+        return stored
 
 
 @pytest.fixture
@@ -109,28 +109,30 @@ async def bench(request: pytest.FixtureRequest) -> AsyncIterator[Bench]:
         cluster = EngineCluster(SdkEngine(transport_for(spec)), interest=Interest(kinds=KINDS))
         stack.push_async_callback(cluster.aclose)
         await cluster.start()
-        made = Bench(server, cluster, engine)
-        await made.until(lambda: cluster.snapshot.listed.keys() >= KINDS, "the first listings")
-        yield made
+        fixture = Bench(server, cluster, engine)
+        await fixture.until(lambda: cluster.snapshot.listed.keys() >= KINDS, "the first listings")
+        yield fixture
 
 
 @pytest.mark.parametrize("bench", ["", "1.41"], indirect=True, ids=["newest API", "API 1.41"])
-async def test_a_service_created_by_a_pasted_line_converges(bench: Bench) -> None:
+async def test_pasted_service_create_converges(bench: Bench) -> None:
     # GIVEN a network for it
     assert (await bench.do("docker network create -d overlay --attachable seednet")).state is OutcomeState.DONE
     await bench.until(lambda: any(n.name == "seednet" for n in bench.cluster.snapshot.networks.values()), "the network")
-    # WHEN the seed's line is done and watched
-    standing = await bench.to_end("sudo docker service create --name seed1 --network seednet -p 8101:80 hshar/webapp")
-    # THEN it runs, as it was asked for
-    assert standing.progress is ConvergenceState.CONVERGED
-    assert standing.running == standing.wanted == 1
+    # WHEN the tutorial's command is sent and watched
+    convergence = await bench.to_end(
+        "sudo docker service create --name seed1 --network seednet -p 8101:80 hshar/webapp"
+    )
+    # THEN it runs as specified
+    assert convergence.progress is ConvergenceState.CONVERGED
+    assert convergence.running == convergence.wanted == 1
     spec = bench.spec("seed1")
     assert spec["EndpointSpec"]["Ports"][0]["PublishedPort"] == 8101
     network = next(n for n in bench.cluster.snapshot.networks.values() if n.name == "seednet")
     assert spec["TaskTemplate"]["Networks"][0]["Target"] == network.id
 
 
-async def test_a_label_restarts_nothing(bench: Bench) -> None:
+async def test_label_update_restarts_no_tasks(bench: Bench) -> None:
     # GIVEN a running service
     service = next(s for s in bench.cluster.snapshot.services.values() if s.name == "webapp1")
 
@@ -140,14 +142,14 @@ async def test_a_label_restarts_nothing(bench: Bench) -> None:
     before = running()
     # WHEN a label is added
     assert (await bench.plan("docker service update --label-add a=b webapp1")).danger is Danger.NONE
-    standing = await bench.to_end("docker service update --label-add a=b webapp1")
+    convergence = await bench.to_end("docker service update --label-add a=b webapp1")
     # THEN the same tasks run
-    assert standing.progress is ConvergenceState.CONVERGED
+    assert convergence.progress is ConvergenceState.CONVERGED
     assert running() == before
     assert bench.spec("webapp1")["Labels"]["a"] == "b"
 
 
-async def test_scaling_is_watched_both_ways(bench: Bench) -> None:
+async def test_scaling_up_and_down_converges(bench: Bench) -> None:
     # WHEN a service is scaled up and down
     up = await bench.to_end("docker service scale webapp1=5")
     down = await bench.to_end("docker service scale webapp1=2")
@@ -156,34 +158,34 @@ async def test_scaling_is_watched_both_ways(bench: Bench) -> None:
     assert (down.progress, down.running) == (ConvergenceState.CONVERGED, 2)
 
 
-async def test_a_rollout_that_fails_is_seen_with_its_error_and_rolled_back(bench: Bench) -> None:
-    # WHEN a service is updated to an image that nobody has
-    standing = await bench.to_end("docker service update --image nosuch/image:9 --no-resolve-image webapp1")
-    # THEN it paused, and the task's error is told whole
-    assert standing.progress is ConvergenceState.PAUSED
-    assert "nosuch/image:9" in standing.message
+async def test_failed_rollout_reports_its_error_and_rolls_back(bench: Bench) -> None:
+    # WHEN a service is updated to an image that does not exist
+    convergence = await bench.to_end("docker service update --image nosuch/image:9 --no-resolve-image webapp1")
+    # THEN it pauses, with the task's full error
+    assert convergence.progress is ConvergenceState.PAUSED
+    assert "nosuch/image:9" in convergence.message
     # WHEN it is rolled back
-    standing = await bench.to_end("docker service rollback webapp1")
+    convergence = await bench.to_end("docker service rollback webapp1")
     # THEN what ran before runs again
-    assert standing.progress is ConvergenceState.CONVERGED
+    assert convergence.progress is ConvergenceState.CONVERGED
     assert "nosuch" not in bench.spec("webapp1")["TaskTemplate"]["ContainerSpec"]["Image"]
 
 
-async def test_a_rollback_by_the_engine_is_a_failure(bench: Bench) -> None:
+async def test_automatic_rollback_counts_as_failure(bench: Bench) -> None:
     # WHEN the service's failure action is to roll back
     line = "docker service update --image nosuch/image:9 --no-resolve-image --update-failure-action rollback webapp1"
-    standing = await bench.to_end(line)
-    # THEN the change is not there
-    assert standing.progress is ConvergenceState.ROLLED_BACK
+    convergence = await bench.to_end(line)
+    # THEN the change is reported as rolled back
+    assert convergence.progress is ConvergenceState.ROLLED_BACK
 
 
-async def test_a_change_by_somebody_else_is_put_beside_ours(bench: Bench) -> None:
-    # GIVEN a plan, and somebody who changes the service before it is sent
-    made = await bench.plan("docker service update --env-add MINE=1 webapp1")
+async def test_concurrent_update_conflicts_and_can_be_merged(bench: Bench) -> None:
+    # GIVEN a plan, and another client that changes the service before it is sent
+    planned = await bench.plan("docker service update --env-add MINE=1 webapp1")
     assert (await bench.do("docker service update --label-add theirs=2 webapp1")).state is OutcomeState.DONE
     # WHEN it is sent
-    outcome = await perform(made, bench.engine)
-    # THEN it is not, and both changes are there to be seen
+    outcome = await perform(planned, bench.engine)
+    # THEN it is a conflict
     assert outcome.state is OutcomeState.CONFLICT
     # WHEN both are sent together
     assert outcome.retry is not None
@@ -194,32 +196,32 @@ async def test_a_change_by_somebody_else_is_put_beside_ours(bench: Bench) -> Non
     assert "MINE=1" in spec["TaskTemplate"]["ContainerSpec"]["Env"]
 
 
-async def test_an_answer_that_was_cut_off_is_looked_for_and_never_sent_twice(bench: Bench) -> None:
-    # GIVEN an engine whose answer to a create is cut off after it was done
-    made = await bench.plan("docker service create -d --name once nginx:1.27")
+async def test_truncated_response_is_rechecked_and_not_resent(bench: Bench) -> None:
+    # GIVEN an engine that truncates its response to a create
+    planned = await bench.plan("docker service create -d --name once nginx:1.27")
     bench.server.faults.set("/services/create", "cut", times=1)
     # WHEN it is sent
-    outcome = await perform(made, bench.engine, reconnect=bench.engine.connect)
-    # THEN there is one service, and it is told what became of it
+    outcome = await perform(planned, bench.engine, reconnect=bench.engine.connect)
+    # THEN at most one service exists, and the outcome matches
     named = [s for s in bench.server.world.services.values() if s["Spec"]["Name"] == "once"]
     assert len(named) <= 1
     assert outcome.state is (OutcomeState.DONE if named else OutcomeState.UNKNOWN)
 
 
-async def test_what_the_engine_refuses_returns_at_its_field(bench: Bench) -> None:
+async def test_engine_error_is_attributed_to_its_flag(bench: Bench) -> None:
     # GIVEN a port that is taken, which our own checks would refuse
     outcome = await bench.do("docker service create -d --name p2 -p 8001:80 nginx")
-    # THEN the engine's refusal stands at the flag
+    # THEN the engine's error is attached to the flag
     assert outcome.state is OutcomeState.REFUSED
     assert outcome.finding is not None
     assert outcome.finding.flag == "publish"
 
 
-async def test_a_node_is_drained_and_comes_back(bench: Bench) -> None:
+async def test_drain_and_reactivate_a_node(bench: Bench) -> None:
     # GIVEN a worker with tasks
     node = next(n for n in bench.cluster.snapshot.nodes.values() if n.role == "worker" and n.takes_tasks)
-    made = await bench.plan(f"docker node update --availability drain {node.name}")
-    assert made.drain is not None
+    planned = await bench.plan(f"docker node update --availability drain {node.name}")
+    assert planned.drain is not None
     # WHEN it is drained, and taken back
     assert (await bench.do(f"docker node update --availability drain {node.name}")).state is OutcomeState.DONE
     await bench.until(lambda: bench.cluster.snapshot.nodes[node.id].availability == "drain", "the drain")
@@ -227,19 +229,21 @@ async def test_a_node_is_drained_and_comes_back(bench: Bench) -> None:
     await bench.until(lambda: bench.cluster.snapshot.nodes[node.id].availability == "active", "the return")
 
 
-async def test_a_container_is_connected_and_disconnected(bench: Bench) -> None:
+async def test_connect_and_disconnect_a_container(bench: Bench) -> None:
     # GIVEN a bridge and a container of this node
     assert (await bench.do("docker network create --subnet 10.222.0.0/24 mine")).state is OutcomeState.DONE
-    box = next(c for c in bench.cluster.snapshot.containers.values() if not c.service_id and c.state == "running")
+    container = next(c for c in bench.cluster.snapshot.containers.values() if not c.service_id and c.state == "running")
     await bench.until(lambda: any(n.name == "mine" for n in bench.cluster.snapshot.networks.values()), "the network")
     # WHEN it is connected with an alias, and taken off again
-    assert (await bench.do(f"docker network connect --alias db1 mine {box.name}")).state is OutcomeState.DONE
+    assert (await bench.do(f"docker network connect --alias db1 mine {container.name}")).state is OutcomeState.DONE
     await bench.until(
-        lambda: any(a.network == "mine" for a in bench.cluster.snapshot.containers[box.id].networks), "the endpoint"
+        lambda: any(a.network == "mine" for a in bench.cluster.snapshot.containers[container.id].networks),
+        "the endpoint",
     )
-    assert (await bench.do(f"docker network disconnect mine {box.name}")).state is OutcomeState.DONE
+    assert (await bench.do(f"docker network disconnect mine {container.name}")).state is OutcomeState.DONE
     # THEN the network can be removed
     await bench.until(
-        lambda: not any(a.network == "mine" for a in bench.cluster.snapshot.containers[box.id].networks), "its end"
+        lambda: not any(a.network == "mine" for a in bench.cluster.snapshot.containers[container.id].networks),
+        "its end",
     )
     assert (await bench.do("docker network rm mine")).state is OutcomeState.DONE

@@ -1,4 +1,4 @@
-"""On a real swarm: the engine stores what it stores of the docker CLI's own lines."""
+"""On a real swarm: our requests produce the same stored objects as the docker CLI's."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from tests.lab.images import BOX, BOX_NEXT
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError
 from tests.lab.sample import NETWORK
-from tests.unit.change.support import MADE, unordered
+from tests.unit.change.support import UNORDERED_ON_CREATE, unordered
 
 pytestmark = pytest.mark.lab
-AROUND = CommandEnvironment(environ={"FROM_ENV": "yes"})
+ENVIRONMENT = CommandEnvironment(environ={"FROM_ENV": "yes"})
 #: Lines that create a service; no task is started.
 LINES = (
     "",
@@ -137,42 +137,42 @@ NETWORKS = (
     "--config-only --subnet 10.177.1.0/24",
 )
 #: Fields that differ between two networks made alike.
-_OF_ITS_OWN = ("Id", "Created")
+_UNIQUE_FIELDS = ("Id", "Created")
 
 
 @pytest.fixture
 async def engine(lab: Lab) -> AsyncIterator[SdkEngine]:
-    made = connectable(str(lab.manager.socket))
-    await made.connect()
+    client = connectable(str(lab.manager.socket))
+    await client.connect()
     try:
-        yield made
+        yield client
     finally:
-        await made.aclose()
+        await client.aclose()
 
 
 async def _compiled(line: str, engine: SdkEngine) -> Compiled:
     request = parse_line(line)
     assert isinstance(request, Request), request
-    found = await compile_request(request, engine, AROUND)
-    assert isinstance(found, Compiled), found
-    return found
+    compiled = await compile_request(request, engine, ENVIRONMENT)
+    assert isinstance(compiled, Compiled), compiled
+    return compiled
 
 
 async def _stored(name: str, engine: SdkEngine) -> dict[str, Any]:
-    found: Any = await engine.call("GET", f"/services/{name}?insertDefaults=false")
-    spec: dict[str, Any] = unordered(found["Spec"], MADE)
+    service: Any = await engine.call("GET", f"/services/{name}?insertDefaults=false")
+    spec: dict[str, Any] = unordered(service["Spec"], UNORDERED_ON_CREATE)
     return spec
 
 
 @pytest.mark.parametrize("flags", [*(f"{line} --replicas 0" for line in LINES), *JOBS])
-async def test_the_engine_stores_what_it_stores_of_the_docker_cli(lab: Lab, engine: SdkEngine, flags: str) -> None:
-    # GIVEN what the docker CLI makes of a line
+async def test_service_create_matches_docker_cli(lab: Lab, engine: SdkEngine, flags: str) -> None:
+    # GIVEN the spec that the docker CLI creates
     line = f"service create --detach --no-resolve-image --name same {flags} {BOX} sh -c 'sleep 1000'"
     try:
         lab.manager.docker(*shlex.split(line))
         theirs = await _stored("same", engine)
         await engine.call("DELETE", "/services/same")
-        # WHEN we make the same of it
+        # WHEN we send the same command
         outcome = await send(await _compiled(f"docker {line}", engine), engine)
         assert outcome.state is OutcomeState.DONE, outcome
         # THEN the engine stores the same
@@ -182,10 +182,8 @@ async def test_the_engine_stores_what_it_stores_of_the_docker_cli(lab: Lab, engi
 
 
 @pytest.mark.parametrize("flags", UPDATES)
-async def test_the_engine_stores_of_an_update_what_it_stores_of_the_docker_cli(
-    lab: Lab, engine: SdkEngine, flags: str
-) -> None:
-    # GIVEN what the docker CLI makes of an update
+async def test_service_update_matches_docker_cli(lab: Lab, engine: SdkEngine, flags: str) -> None:
+    # GIVEN the spec after an update by the docker CLI
     create = f"service create --detach --no-resolve-image --name same {BASE} {BOX}"
     line = f"service update --detach {flags} same"
     try:
@@ -193,7 +191,7 @@ async def test_the_engine_stores_of_an_update_what_it_stores_of_the_docker_cli(
         _docker(lab, line)
         theirs = await _stored("same", engine)
         await engine.call("DELETE", "/services/same")
-        # WHEN we make the same of it
+        # WHEN we send the same command
         lab.manager.docker(*shlex.split(create))
         outcome = await send(await _compiled(f"docker {line}", engine), engine)
         assert outcome.state is OutcomeState.DONE, outcome
@@ -204,16 +202,14 @@ async def test_the_engine_stores_of_an_update_what_it_stores_of_the_docker_cli(
 
 
 @pytest.mark.parametrize("flags", NETWORKS)
-async def test_the_engine_makes_the_network_that_it_makes_of_the_docker_cli(
-    lab: Lab, engine: SdkEngine, flags: str
-) -> None:
-    # GIVEN the network that the docker CLI makes of a line
+async def test_network_create_matches_docker_cli(lab: Lab, engine: SdkEngine, flags: str) -> None:
+    # GIVEN the network that the docker CLI creates
     line = f"network create {flags} same-net"
     lab.manager.docker(*shlex.split(line))
     theirs = await _network("same-net", engine)
     await engine.call("DELETE", "/networks/same-net")
     try:
-        # WHEN we make the same of it
+        # WHEN we send the same command
         outcome = await send(await _compiled(f"docker {line}", engine), engine)
         assert outcome.state is OutcomeState.DONE, outcome
         # THEN it is the same network
@@ -223,7 +219,7 @@ async def test_the_engine_makes_the_network_that_it_makes_of_the_docker_cli(
 
 
 def _docker(lab: Lab, line: str) -> None:
-    """At the docker CLI, again while the swarm itself is still writing to the service (it gives it addresses)."""
+    """Runs the docker CLI, retrying while the swarm is still allocating the service's addresses."""
     for _ in range(9):
         try:
             lab.manager.docker(*shlex.split(line))
@@ -235,12 +231,12 @@ def _docker(lab: Lab, line: str) -> None:
 
 
 async def _network(name: str, engine: SdkEngine) -> dict[str, Any]:
-    """A network as it is once the swarm has given it what it needs, without what is its own."""
+    """Returns a network once the swarm has allocated it, without its unique fields."""
     end = time.monotonic() + 60.0
-    found: Any = await engine.call("GET", f"/networks/{name}")
-    while not found["Driver"]:
+    network: Any = await engine.call("GET", f"/networks/{name}")
+    while not network["Driver"]:
         assert time.monotonic() < end, "the network was not made"
         await asyncio.sleep(0.1)
-        found = await engine.call("GET", f"/networks/{name}")
-    (found["Options"] or {}).pop("com.docker.network.driver.overlay.vxlanid_list", None)
-    return {**unordered(found, MADE), **dict.fromkeys(_OF_ITS_OWN)}
+        network = await engine.call("GET", f"/networks/{name}")
+    (network["Options"] or {}).pop("com.docker.network.driver.overlay.vxlanid_list", None)
+    return {**unordered(network, UNORDERED_ON_CREATE), **dict.fromkeys(_UNIQUE_FIELDS)}

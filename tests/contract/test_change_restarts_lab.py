@@ -1,4 +1,4 @@
-"""On a real swarm: each sort of value changed on a running service restarts its tasks where the table says so."""
+"""On a real swarm: each kind of service update restarts tasks exactly when the effect table predicts it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.lab.lab import Lab
 from tests.lab.sample import NETWORK
 
 pytestmark = pytest.mark.lab
-_AROUND = CommandEnvironment(environ={}, read_input=lambda: b"content")
+_ENVIRONMENT = CommandEnvironment(environ={}, read_input=lambda: b"content")
 #: Flags that each service is created with before it is changed.
 _BASE = (
     "--label tier=front --env A=1 --container-label build=7 --host db:10.0.0.7 --dns 10.0.0.53 --group 44 "
@@ -105,48 +105,48 @@ EDITS = (
 
 @pytest.fixture
 async def engine(lab: Lab) -> AsyncIterator[SdkEngine]:
-    made = connectable(str(lab.manager.socket))
-    await made.connect()
+    client = connectable(str(lab.manager.socket))
+    await client.connect()
     names = [f"/services/edited-{i}" for i in range(len(EDITS))]
     try:
-        yield made
+        yield client
     finally:
-        await asyncio.gather(*(made.call("DELETE", name) for name in names), return_exceptions=True)
+        await asyncio.gather(*(client.call("DELETE", name) for name in names), return_exceptions=True)
         for data in ("/secrets/restarts", "/configs/restarts"):
-            await asyncio.gather(_gone(made, data), return_exceptions=True)
-        await made.aclose()
+            await asyncio.gather(_delete(client, data), return_exceptions=True)
+        await client.aclose()
 
 
-async def _gone(engine: SdkEngine, path: str) -> None:
+async def _delete(engine: SdkEngine, path: str) -> None:
     await engine.call("DELETE", path)
 
 
-async def _done(line: str, engine: SdkEngine) -> Compiled:
-    request = parse_line(f"docker {line}", _AROUND)
+async def _apply(line: str, engine: SdkEngine) -> Compiled:
+    request = parse_line(f"docker {line}", _ENVIRONMENT)
     assert isinstance(request, Request), request
-    compiled = await compile_request(request, engine, _AROUND)
+    compiled = await compile_request(request, engine, _ENVIRONMENT)
     assert isinstance(compiled, Compiled), compiled
     outcome = await send(compiled, engine)
     assert outcome.state is OutcomeState.DONE, (line, outcome)
     return compiled
 
 
-async def test_the_table_of_restarts_is_what_the_swarm_does(engine: SdkEngine) -> None:
+async def test_effect_table_predicts_task_restarts(engine: SdkEngine) -> None:
     # GIVEN one running service for each change
     for noun in ("secret", "config"):
-        await _done(f"{noun} create restarts -", engine)
-    few = asyncio.Semaphore(6)
+        await _apply(f"{noun} create restarts -", engine)
+    semaphore = asyncio.Semaphore(6)
 
     async def limited(line: str) -> Compiled:
-        async with few:
-            return await _done(line, engine)
+        async with semaphore:
+            return await _apply(line, engine)
 
     create = f"service create -d --no-resolve-image {_BASE}"
     await asyncio.gather(*(limited(f"{create} --name edited-{i} {BOX}") for i in range(len(EDITS))))
     before = await _until(engine, lambda tasks: all(states == ["running"] for states in _states(tasks)), "run")
-    # WHEN each is changed in its own way
+    # WHEN each gets a different update
     done = await asyncio.gather(*(limited(f"service update -d {e[0]} edited-{i}") for i, e in enumerate(EDITS)))
-    # THEN the table foretold what that does
+    # THEN the table predicts the effect
     for (flags, effect, _), compiled in zip(EDITS, done, strict=True):
         (target,) = compiled.targets
         assert isinstance(target.before, dict)
@@ -170,17 +170,17 @@ async def _tasks(engine: SdkEngine) -> _Tasks:
     """States of the tasks that are meant to run, by their ids, by the number of the service."""
     services: Any = await engine.call("GET", "/services")
     numbers = {s["ID"]: int(s["Spec"]["Name"][7:]) for s in services if s["Spec"]["Name"].startswith("edited-")}
-    wanted = json.dumps({"desired-state": ["running"], "service": [f"edited-{i}" for i in range(len(EDITS))]})
-    listed: Any = await engine.call("GET", "/tasks", params={"filters": wanted})
-    found: _Tasks = {i: {} for i in range(len(EDITS))}
+    filters = json.dumps({"desired-state": ["running"], "service": [f"edited-{i}" for i in range(len(EDITS))]})
+    listed: Any = await engine.call("GET", "/tasks", params={"filters": filters})
+    states_by_service: _Tasks = {i: {} for i in range(len(EDITS))}
     for task in listed:
-        found[numbers[task["ServiceID"]]][task["ID"]] = task["Status"]["State"]
-    return found
+        states_by_service[numbers[task["ServiceID"]]][task["ID"]] = task["Status"]["State"]
+    return states_by_service
 
 
-async def _until(engine: SdkEngine, met: Any, what: str) -> _Tasks:
+async def _until(engine: SdkEngine, condition: Any, what: str) -> _Tasks:
     end = time.monotonic() + 150.0
-    while not met(tasks := await _tasks(engine)):
+    while not condition(tasks := await _tasks(engine)):
         assert time.monotonic() < end, f"not all {what}: {tasks}"
         await asyncio.sleep(0.5)
     return tasks

@@ -18,52 +18,55 @@ from backends.transport.base import transport_for
 
 
 def _request(line: str) -> Request:
-    found = parse_line(line, CommandEnvironment(environ={}))
-    assert isinstance(found, Request), found
-    return found
+    request = parse_line(line, CommandEnvironment(environ={}))
+    assert isinstance(request, Request), request
+    return request
 
 
-async def _done(changer: Changer, line: str) -> tuple[ChangeResult, Prepared]:
-    at = await changer.for_request(_request(line))
-    prepared = await at.prepare(_request(line), expected=())
+async def _apply(changer: Changer, line: str) -> tuple[ChangeResult, Prepared]:
+    node_changer = await changer.for_request(_request(line))
+    prepared = await node_changer.prepare(_request(line), expected=())
     assert isinstance(prepared, Prepared), prepared
-    return await at.apply(prepared, lambda _: None), prepared
+    return await node_changer.apply(prepared, lambda _: None), prepared
 
 
-async def test_each_change_is_done_and_undone() -> None:
+async def test_container_lifecycle_commands() -> None:
     async with FakeServer("demo") as server:
         cluster = EngineCluster(SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}"))))
-        heard = asyncio.Event()
-        cluster.subscribe(lambda _: heard.set())
+        updated = asyncio.Event()
+        cluster.subscribe(lambda _: updated.set())
         await cluster.start()
         while cluster.snapshot.engine is None:
-            heard.clear()
-            await heard.wait()
+            updated.clear()
+            await updated.wait()
         changer = Changer(cluster, Journal(None))
-        box = next(c for c in server.api.host.containers.values() if c["Name"] == "/toolbox")
+        container = next(c for c in server.api.host.containers.values() if c["Name"] == "/toolbox")
         try:
-            # WHEN a container is stopped, paused, renamed and given other limits THEN it is so
-            for line, is_so in (
-                ("docker stop toolbox", lambda: not box["State"]["Running"]),
-                ("docker start toolbox", lambda: box["State"]["Running"]),
-                ("docker pause toolbox", lambda: box["State"]["Paused"]),
-                ("docker unpause toolbox", lambda: not box["State"]["Paused"]),
-                ("docker rename toolbox tools", lambda: box["Name"] == "/tools"),
-                ("docker update --memory 64m --restart always tools", lambda: box["HostConfig"]["Memory"] == 64 << 20),
+            # WHEN a container is stopped, paused, renamed and given other limits THEN each change is applied
+            for line, is_applied in (
+                ("docker stop toolbox", lambda: not container["State"]["Running"]),
+                ("docker start toolbox", lambda: container["State"]["Running"]),
+                ("docker pause toolbox", lambda: container["State"]["Paused"]),
+                ("docker unpause toolbox", lambda: not container["State"]["Paused"]),
+                ("docker rename toolbox tools", lambda: container["Name"] == "/tools"),
+                (
+                    "docker update --memory 64m --restart always tools",
+                    lambda: container["HostConfig"]["Memory"] == 64 << 20,
+                ),
             ):
-                end, prepared = await _done(changer, line)
-                assert (end.ending, is_so()) == (Ending.DONE, True), line
-            # AND the last plan told the old values, and says what cannot be taken back
+                end, prepared = await _apply(changer, line)
+                assert (end.ending, is_applied()) == (Ending.DONE, True), line
+            # AND the last plan shows the old values
             assert prepared.plan.main[0].startswith("memory: none → 64m")
-            # WHEN it is waited for THEN the answer comes when it has stopped, with its exit code
-            waiting = asyncio.create_task(_done(changer, "docker wait tools"))
+            # WHEN it is waited for THEN the response arrives once it has stopped, with its exit code
+            waiting = asyncio.create_task(_apply(changer, "docker wait tools"))
             await asyncio.sleep(0.3)
             assert not waiting.done()
-            await _done(changer, "docker kill tools")
+            await _apply(changer, "docker kill tools")
             end, _ = await waiting
             assert end.outcome.output == {"tools": "137"}
             # WHEN it is removed THEN it is gone, and a second try says so before anything is sent
-            end, _ = await _done(changer, "docker rm tools")
+            end, _ = await _apply(changer, "docker rm tools")
             assert end.ending is Ending.DONE
             again = await changer.prepare(_request("docker rm tools"), expected=())
             assert isinstance(again, Prepared)

@@ -1,4 +1,4 @@
-"""Copies on real engines, old and current: beside ``docker cp``, and where they could destroy something."""
+"""Copies on old and current engines: compared with ``docker cp``, and in cases that could destroy data."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 
 pytestmark = pytest.mark.lab
-#: All containers share a volume of 2 MB at /data. ``box`` has the files of the comparisons, and is their witness.
+#: All containers share a 2 MB volume at /data. ``box`` holds the files to compare, and is used to inspect results.
 _CONTAINERS = {
     "box": ("run", "-d", "--tmpfs=/mem", "-v", "copy-inner:/data/site/inner"),
     "hardened": ("run", "-d", "--cap-drop=ALL", "--user=1000:1001", "--tmpfs=/mem:uid=1000,mode=700"),
@@ -59,11 +59,11 @@ class Bench:
     def container(self, name: str) -> Container:
         return next(c for c in self.cluster.snapshot.containers.values() if c.name == f"copy-{name}")
 
-    async def cp(self, *words: str, yes: bool = False) -> None:
-        given = Arguments("cp", follow_link="-L" in words, archive="-a" in words, yes=yes)
+    async def cp(self, *args: str, yes: bool = False) -> None:
+        arguments = Arguments("cp", follow_link="-L" in args, archive="-a" in args, yes=yes)
         assert (
             await cp.run(
-                ConnectedCluster(self.cluster, "lab", False, demo=True), replace(given, positionals=words[-2:])
+                ConnectedCluster(self.cluster, "lab", False, demo=True), replace(arguments, positionals=args[-2:])
             )
             == 0
         )
@@ -74,9 +74,9 @@ def node(lab: Lab, request: pytest.FixtureRequest) -> Iterator[LabNode]:
     node = lab.nodes[request.param]
     try:
         node.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=2m", "copy-small")
-        for name, words in _CONTAINERS.items():
+        for name, args in _CONTAINERS.items():
             image = (DISTROLESS,) if name == "bare" else (BOX, "sleep", "999")
-            node.docker(*words, f"--name=copy-{name}", "--network=none", "-v", "copy-small:/data", *image)
+            node.docker(*args, f"--name=copy-{name}", "--network=none", "-v", "copy-small:/data", *image)
         node.docker("exec", "copy-box", "sh", "-c", "echo precious >/data/mounted; chown 1000 /data/mounted")
         bind = "/var/lib/docker/volumes/copy-small/_data/mounted:/etc/app.conf"
         node.docker(
@@ -130,10 +130,10 @@ _CASES = [
 
 @pytest.mark.parametrize("node", ["manager1"], indirect=True)  # the clients decide this, not the engine
 @pytest.mark.parametrize("into", [True, False])
-async def test_paths_mean_what_they_mean_to_docker_cp(bench: Bench, tmp_path: Path, into: bool) -> None:
-    here, there = str(tmp_path), f"/tmp/{into}"
+async def test_path_semantics_match_docker_cp(bench: Bench, tmp_path: Path, into: bool) -> None:
+    local, remote = str(tmp_path), f"/tmp/{into}"
     at_source, at_target = (shell, bench.sh) if into else (bench.sh, shell)
-    sources, targets = (here, there) if into else (there, here)
+    sources, targets = (local, remote) if into else (remote, local)
     at_source(f"mkdir -p {sources}; cd {sources}; {_SOURCES}")
     at_target(
         f"for n in $(seq 0 {len(_CASES)}); do for who in ours docker; do "
@@ -143,13 +143,13 @@ async def test_paths_mean_what_they_mean_to_docker_cp(bench: Bench, tmp_path: Pa
     for number, (option, source, target) in enumerate(_CASES):
         succeeded = {}
         for who in ("docker", "ours"):
-            words = [f"{sources}/{source}", f"{targets}/{who}/{number}/{target}"]
-            words[into] = f"copy-box:{words[into]}"
+            args = [f"{sources}/{source}", f"{targets}/{who}/{number}/{target}"]
+            args[into] = f"copy-box:{args[into]}"
             try:
                 if who == "ours":
-                    await bench.cp(*option.split(), *words)
+                    await bench.cp(*option.split(), *args)
                 else:
-                    bench.node.docker("cp", *option.split(), *words)
+                    bench.node.docker("cp", *option.split(), *args)
                 succeeded[who] = True
             except (BackendError, CommandError):
                 succeeded[who] = False
@@ -166,7 +166,7 @@ async def test_paths_mean_what_they_mean_to_docker_cp(bench: Bench, tmp_path: Pa
 
 
 @pytest.mark.parametrize("name", _CONTAINERS)
-async def test_the_old_file_survives_a_full_disk_and_nothing_is_left(bench: Bench, tmp_path: Path, name: str) -> None:
+async def test_full_disk_keeps_the_old_file_and_cleans_up(bench: Bench, tmp_path: Path, name: str) -> None:
     bench.sh(f"mkdir /data/{name}; cd /data/{name}; echo precious >db; chown -R 1000 .; chmod 700 .")
     state, target = f"cd /data/{name}; ls -A; cat db", f"copy-{name}:/data/{name}/db"
     (tmp_path / "big").write_bytes(b"x" * 3_000_000)
@@ -181,11 +181,11 @@ async def test_the_old_file_survives_a_full_disk_and_nothing_is_left(bench: Benc
     bench.sh(f"rm -r /data/{name}")
 
 
-async def test_a_merge_names_the_mount_that_is_full(bench: Bench, tmp_path: Path) -> None:
+async def test_merge_error_names_the_full_mount(bench: Bench, tmp_path: Path) -> None:
     (tmp_path / "data").mkdir()
     (tmp_path / "data/big").write_bytes(b"x" * 3_000_000)
     (tmp_path / "small").write_text("fits")
-    with pytest.raises(BackendError, match=r"^The disk below /data is full"):
+    with pytest.raises(BackendError, match=r"^The file system of /data is full"):
         await bench.cp(f"{tmp_path}/.", "copy-box:/")
 
 
@@ -212,7 +212,7 @@ async def test_the_root_is_copied_as_its_contents(bench: Bench, tmp_path: Path, 
 
 
 @pytest.mark.parametrize("name", ["box", "stopped"])
-async def test_a_changed_owner_or_mode_is_reported(
+async def test_changed_owner_or_mode_is_reported(
     bench: Bench, tmp_path: Path, name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     # GIVEN a folder that is large enough to be listed, in which one file differs from its source in owner and mode
@@ -235,12 +235,14 @@ async def test_a_changed_owner_or_mode_is_reported(
     bench.sh("rm -r /data/modes")
 
 
-async def test_a_hardened_container_takes_folders_edits_and_owners(bench: Bench, tmp_path: Path) -> None:
+async def test_hardened_container_supports_copies_and_edits(bench: Bench, tmp_path: Path) -> None:
     shell(f"cd {tmp_path}; {_SOURCES}; chmod 555 dir/sub")
     bench.sh("mkdir -m 700 /data/own; chown 1000 /data/own")
     await bench.cp("-a", str(tmp_path / "dir"), "copy-hardened:/data/own")
-    box = bench.container("hardened")
-    await write_content(bench.cluster, box, await read_content(bench.cluster, box, "/data/own/dir/soft"), b"edited\n")
+    container = bench.container("hardened")
+    await write_content(
+        bench.cluster, container, await read_content(bench.cluster, container, "/data/own/dir/soft"), b"edited\n"
+    )
     await bench.cp(str(tmp_path / "file"), "copy-hardened:/etc/hosts")
     shown = bench.sh(
         "cd /data/own; ls -A . dir; stat -c '%u:%g %a' dir/sub dir/a; cat dir/soft /etc/hosts; "
@@ -250,19 +252,19 @@ async def test_a_hardened_container_takes_folders_edits_and_owners(bench: Bench,
     assert " ".join(shown.split()) == ".: dir dir: a hard soft sub 1000:1001 555 1000:1001 644 edited f 0"
 
 
-async def test_a_merge_crosses_mounts_and_replaces_files_only(bench: Bench, tmp_path: Path) -> None:
+async def test_merge_crosses_mounts_and_replaces_only_files(bench: Bench, tmp_path: Path) -> None:
     shell(f"cd {tmp_path}; mkdir inner; for n in $(seq 12) inner/a z; do echo new >$n; done")
     bench.sh("cd /data/site; echo old >1; echo old >inner/a; ln -s 1 z; mkfifo /data/pipe")
-    with pytest.raises(Conflict, match="/data/site/z is there already: a link"):
+    with pytest.raises(Conflict, match="/data/site/z already exists: a link"):
         await bench.cp(f"{tmp_path}/.", "copy-box:/data/site")
-    with pytest.raises(Conflict, match="/data/pipe is there already: a device, pipe"):
+    with pytest.raises(Conflict, match="/data/pipe already exists: a device, pipe"):
         await bench.cp(f"{tmp_path}/z", "copy-box:/data/pipe")
     assert bench.sh("cd /data/site; cat 1 inner/a; ls -A; rm z").split() == ["old", "old", "1", "inner", "z"]
     await bench.cp(f"{tmp_path}/.", "copy-box:/data/site")
     assert bench.sh("cd /data/site; cat 1 12 inner/a; find . -name '.?*'").split() == ["new"] * 3
 
 
-async def test_a_mounted_file_is_written_in_place_after_a_yes_and_restored(
+async def test_mounted_file_is_written_in_place_and_restored_on_failure(
     bench: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "saved").mkdir()
@@ -307,21 +309,21 @@ async def test_tmpfs_is_read_by_the_container_or_refused(
     bench.sh("mkdir /mem/sub; echo data >/mem/sub/a; ln -s /mem /data/via")
     await bench.cp("copy-box:/data/via/sub/a", str(tmp_path))
     assert (tmp_path / "a").read_text() == "data\n"
-    box = bench.container("box")
-    assert [entry.name for entry in (await list_folder(bench.cluster, box, "/mem/sub")).entries] == ["a"]
-    for words in (("copy-bare:/mem", str(tmp_path / "none")), (str(tmp_path / "a"), "copy-box:/data/via/")):
+    container = bench.container("box")
+    assert [entry.name for entry in (await list_folder(bench.cluster, container, "/mem/sub")).entries] == ["a"]
+    for args in (("copy-bare:/mem", str(tmp_path / "none")), (str(tmp_path / "a"), "copy-box:/data/via/")):
         with pytest.raises(BackendError, match="/mem is kept in memory"):
-            await bench.cp(*words)
+            await bench.cp(*args)
     with pytest.raises(BackendError, match="/mem is kept in memory"):
-        await read_for_editing(bench.cluster, box, "/mem/sub/a")
+        await read_for_editing(bench.cluster, container, "/mem/sub/a")
     with pytest.raises(BackendError, match="/proc is generated by the kernel"):
         await bench.cp("copy-box:/proc/1/status", str(tmp_path))
-    # THEN a folder above it says what it lacks
+    # THEN copying a parent directory reports the skipped mount
     await bench.cp("copy-bare:/", str(tmp_path))
-    assert "left out: /mem is kept in memory" in capsys.readouterr().err
+    assert "skipped: /mem is kept in memory" in capsys.readouterr().err
 
 
-async def test_a_name_that_is_not_utf8_goes_there_and_back(bench: Bench, tmp_path: Path) -> None:
+async def test_non_utf8_name_round_trips(bench: Bench, tmp_path: Path) -> None:
     name = os.fsdecode(b"caf\xe9.txt")
     (tmp_path / name).write_text("x")
     await bench.cp(str(tmp_path / name), "copy-box:/tmp")

@@ -35,12 +35,12 @@ async def test_the_first_bytes_are_never_lost(target: Target) -> None:
         await session.close()
 
 
-async def test_a_shell_answers_what_is_typed(target: Target) -> None:
+async def test_shell_runs_typed_commands(target: Target) -> None:
     session = await target.engine.exec(await target.with_shell(), ExecRequest(size=(101, 33)))
     await session.write(b"echo the-answer\n")
     data = b""
     async with asyncio.timeout(60):
-        while data.count(b"the-answer") < 2:  # the terminal's echo of what was typed, and the answer
+        while data.count(b"the-answer") < 2:  # the terminal's echo, and the command's output
             data += await session.read()
     await session.write(b"exit 3\n")
     await output(session)
@@ -48,22 +48,22 @@ async def test_a_shell_answers_what_is_typed(target: Target) -> None:
     await session.close()
 
 
-async def test_a_shell_that_is_left_ends(target: Target) -> None:
-    # GIVEN a machine that may be so busy that a shell does not come to read its keys within the second it is given
+async def test_closing_a_session_ends_its_shell(target: Target) -> None:
+    # Retried: on a busy machine a shell may not read its keys within the second it is given.
     for _ in range(5):
-        if await _ends_when_left(target):
+        if await _shell_ends_on_close(target):
             return
-    pytest.fail("five shells that were left stayed behind in the container")
+    pytest.fail("five closed shells kept running in the container")
 
 
-async def _ends_when_left(target: Target) -> bool:
+async def _shell_ends_on_close(target: Target) -> bool:
     session = await target.engine.exec(await target.with_shell(), ExecRequest(size=(80, 24)))
     await session.write(b"echo the-answer\n")
     data = b""
     async with asyncio.timeout(60):
         while data.count(b"the-answer") < 2:
             data += await session.read()
-    # WHEN it stands at its prompt and is left THEN none stays behind in the container
+    # WHEN the session is closed at the prompt THEN the shell exits
     await session.close()
     for _ in range(100):
         state = await target.engine.call("GET", f"/exec/{session.exec_id}/json")
@@ -73,7 +73,7 @@ async def _ends_when_left(target: Target) -> bool:
     return False
 
 
-async def test_the_window_size_follows(target: Target) -> None:
+async def test_resize_reaches_the_terminal(target: Target) -> None:
     session = await target.engine.exec(await target.with_shell(), ExecRequest(size=(101, 33)))
     data = b""
     async with asyncio.timeout(60):
@@ -87,25 +87,25 @@ async def test_the_window_size_follows(target: Target) -> None:
     await session.close()
 
 
-async def test_input_can_be_closed_alone(target: Target) -> None:
+async def test_stdin_can_be_half_closed(target: Target) -> None:
     container_id = await target.with_shell()
     shell = await find_shell(target.engine, container_id)
     # GIVEN a shell without a terminal, which ends only when its input does
     session = await target.engine.exec(container_id, ExecRequest((shell,), tty=False))
-    # WHEN it is given a script and the end of it
+    # WHEN it receives a script and EOF
     await session.write(b"echo through and back\n")
     await session.write_eof()
-    # THEN its answer still comes
+    # THEN its output still arrives
     assert await output(session) == b"through and back\n"
     assert await session.wait() == 0
     await session.close()
 
 
-async def test_no_shell_is_said_in_words(target: Target) -> None:
+async def test_container_without_a_shell_raises_no_shell(target: Target) -> None:
     with pytest.raises(NoShell):
         await target.engine.exec(await target.without_shell(), ExecRequest())
 
 
-async def test_exec_in_nothing_is_not_found(target: Target) -> None:
+async def test_exec_in_missing_container_raises_not_found(target: Target) -> None:
     with pytest.raises(NotFound):
         await target.engine.exec(NOWHERE, ExecRequest(("true",)))

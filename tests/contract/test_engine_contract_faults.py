@@ -1,4 +1,4 @@
-"""Engines that fail, lie, hang or hang up."""
+"""Engines that fail, send malformed data, hang or disconnect."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ from tests.contract.support import gather_events
 
 @pytest.fixture
 async def server() -> AsyncIterator[FakeServer]:
-    async with FakeServer("demo") as made:
-        yield made
+    async with FakeServer("demo") as fake:
+        yield fake
 
 
 @pytest.fixture
 async def engine(server: FakeServer) -> AsyncIterator[SdkEngine]:
-    made = connectable(server.socket_path, Timeouts(read=0.5, listing=0.5, stream=0.5))
-    await made.connect()
-    await made.info()
-    yield made
-    await made.aclose()
+    client = connectable(server.socket_path, Timeouts(read=0.5, listing=0.5, stream=0.5))
+    await client.connect()
+    await client.info()
+    yield client
+    await client.aclose()
 
 
 @pytest.mark.parametrize(
-    ("trouble", "kind"),
+    ("fault", "kind"),
     [
         ("hang", TimedOut),
         ("error", ApiError),
@@ -42,33 +42,33 @@ async def engine(server: FakeServer) -> AsyncIterator[SdkEngine]:
         ("refuse", Disconnected),
     ],
 )
-async def test_trouble_with_a_listing_has_a_name_and_passes(
-    server: FakeServer, engine: SdkEngine, trouble: FaultKind, kind: type[BackendError]
+async def test_listing_fault_raises_its_error_type_and_recovers(
+    server: FakeServer, engine: SdkEngine, fault: FaultKind, kind: type[BackendError]
 ) -> None:
-    # GIVEN an engine in trouble
-    server.faults.set("/containers/json", trouble)
-    # WHEN it is asked, THEN the trouble has its own kind and words
+    # GIVEN an engine with a fault
+    server.faults.set("/containers/json", fault)
+    # WHEN it is queried THEN the error has the matching type and a message
     with pytest.raises(kind) as caught:
         await engine.list(Kind.CONTAINER)
     assert type(caught.value) is kind
     assert str(caught.value).endswith(".")
-    # AND when it is well again, so are we
+    # AND once the fault is cleared, requests succeed again
     server.faults.clear()
     assert await engine.list(Kind.CONTAINER)
 
 
 @pytest.mark.parametrize(
-    ("trouble", "kind"), [("hang", TimedOut), ("error", ApiError), ("cut", Disconnected), ("refuse", Disconnected)]
+    ("fault", "kind"), [("hang", TimedOut), ("error", ApiError), ("cut", Disconnected), ("refuse", Disconnected)]
 )
-async def test_trouble_with_the_events(
-    server: FakeServer, engine: SdkEngine, trouble: FaultKind, kind: type[BackendError]
+async def test_event_stream_fault_raises_its_error_type(
+    server: FakeServer, engine: SdkEngine, fault: FaultKind, kind: type[BackendError]
 ) -> None:
-    server.faults.set("/events", trouble)
+    server.faults.set("/events", fault)
     with pytest.raises(kind):
         await gather_events(engine, None, "never", asyncio.Event())
 
 
-async def test_a_restart_is_a_loss_that_connect_mends(server: FakeServer, engine: SdkEngine) -> None:
+async def test_connect_recovers_after_a_restart(server: FakeServer, engine: SdkEngine) -> None:
     ready = asyncio.Event()
     listening = asyncio.create_task(gather_events(engine, None, "never", ready))
     await ready.wait()
@@ -80,13 +80,13 @@ async def test_a_restart_is_a_loss_that_connect_mends(server: FakeServer, engine
 
 
 @pytest.mark.parametrize(("scenario", "kind"), [("worker", NotManager), ("plain", NotManager), ("no-quorum", NoQuorum)])
-async def test_an_engine_that_cannot_speak_for_a_swarm(scenario: str, kind: type[BackendError]) -> None:
+async def test_swarm_listings_fail_without_a_working_manager(scenario: str, kind: type[BackendError]) -> None:
     async with FakeServer(scenario) as server:
         engine = connectable(server.socket_path)
         await engine.connect()
-        for asked in (Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.SWARM):
+        for listed_kind in (Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.SWARM):
             with pytest.raises(kind) as caught:
-                await engine.list(asked)
+                await engine.list(listed_kind)
             assert caught.value.hint
         await engine.list(Kind.CONTAINER)
         await engine.aclose()

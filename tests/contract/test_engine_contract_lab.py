@@ -16,7 +16,7 @@ from tests.lab.lab import Lab
 
 
 @pytest.mark.lab
-async def test_a_line_that_a_container_writes_arrives(lab: Lab) -> None:
+async def test_long_log_line_arrives_intact(lab: Lab) -> None:
     engine = connectable(str(lab.manager.socket))
     await engine.connect()
     try:
@@ -30,7 +30,7 @@ async def test_a_line_that_a_container_writes_arrives(lab: Lab) -> None:
 
 
 @pytest.mark.lab
-async def test_a_worker_says_that_it_is_no_manager(lab: Lab) -> None:
+async def test_worker_raises_not_manager(lab: Lab) -> None:
     engine = connectable(str(lab.engines[1].socket))
     await engine.connect()
     try:
@@ -43,7 +43,7 @@ async def test_a_worker_says_that_it_is_no_manager(lab: Lab) -> None:
 
 
 @pytest.mark.lab
-async def test_an_engine_that_hangs_is_timed_out_and_comes_back(lab: Lab) -> None:
+async def test_hung_engine_times_out_and_recovers(lab: Lab) -> None:
     worker = lab.engines[2]
     engine = connectable(str(worker.socket), Timeouts(read=5.0, listing=5.0))
     await engine.connect()
@@ -66,7 +66,7 @@ async def test_an_engine_that_hangs_is_timed_out_and_comes_back(lab: Lab) -> Non
 
 
 @pytest.mark.lab
-async def test_a_restarted_engine_is_a_loss_and_can_be_connected_again(lab: Lab) -> None:
+async def test_restarted_engine_disconnects_and_reconnects(lab: Lab) -> None:
     worker = lab.engines[2]
     engine = connectable(str(worker.socket))
     await engine.connect()

@@ -14,7 +14,7 @@ from tests.contract.conftest import Target
 from tests.contract.support import NOWHERE, gather_events, run
 
 
-async def test_an_event_is_seen_after_its_action_and_again_by_replay(target: Target) -> None:
+async def test_event_is_streamed_and_replayed(target: Target) -> None:
     container_id = await target.with_shell()
     # GIVEN a listener
     ready = asyncio.Event()
@@ -23,16 +23,16 @@ async def test_an_event_is_seen_after_its_action_and_again_by_replay(target: Tar
     # WHEN something happens
     await run(target.engine, container_id, "true")
     seen = await listening
-    # THEN it is told, with its node
+    # THEN it is delivered, with its node
     event = next(e for e in seen if e.action.startswith("exec_start"))
     assert (event.type, event.id) == ("container", container_id)
     assert event.node_id == (await target.engine.info()).swarm.node_id
-    # AND told again to whoever asks for what came since
+    # AND replayed to a stream that starts before it
     again = await gather_events(target.engine, event.time - 0.001, "exec_start", asyncio.Event())
     assert event.time_nano in {e.time_nano for e in again}
 
 
-async def test_many_streams_at_once_end_with_their_contexts(target: Target) -> None:
+async def test_concurrent_streams_can_be_cancelled(target: Target) -> None:
     async with asyncio.timeout(60):
         for _ in range(3):
             readies = [asyncio.Event() for _ in range(8)]
@@ -41,7 +41,7 @@ async def test_many_streams_at_once_end_with_their_contexts(target: Target) -> N
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
-        # and the engine answers as before
+        # and the engine still responds
         await target.engine.info()
 
 
@@ -55,7 +55,7 @@ async def lines_of(engine: Engine, key: Key, options: LogOptions, enough: int = 
     return lines
 
 
-async def a_logging_service(target: Target) -> tuple[Service, Sequence[LogLine]]:
+async def find_logging_service(target: Target) -> tuple[Service, Sequence[LogLine]]:
     for service in await target.engine.list(Kind.SERVICE):
         assert isinstance(service, Service)
         if service.running:
@@ -65,10 +65,10 @@ async def a_logging_service(target: Target) -> tuple[Service, Sequence[LogLine]]
     raise AssertionError("no service has a log")
 
 
-async def test_a_service_log_names_task_and_node_of_each_line(target: Target) -> None:
+async def test_service_log_lines_carry_task_and_node(target: Target) -> None:
     # Listed before and after: the swarm may delete an old task, or start a new one, while the log is read.
     before = await target.engine.list(Kind.TASK)
-    service, lines = await a_logging_service(target)
+    service, lines = await find_logging_service(target)
     listed = [*before, *await target.engine.list(Kind.TASK)]
     tasks = [t for t in listed if isinstance(t, Task) and t.service_id == service.id]
     assert {line.source for line in lines} <= {task.id for task in tasks}
@@ -77,15 +77,15 @@ async def test_a_service_log_names_task_and_node_of_each_line(target: Target) ->
     assert not any("com.docker.swarm" in line.text for line in lines)
 
 
-async def test_a_task_log(target: Target) -> None:
-    _, lines = await a_logging_service(target)
+async def test_task_log_has_only_its_own_lines(target: Target) -> None:
+    _, lines = await find_logging_service(target)
     key = Key(Kind.TASK, lines[0].source)
-    found = await lines_of(target.engine, key, LogOptions(follow=False, tail=5))
-    assert {line.source for line in found} == {key.id}
+    task_lines = await lines_of(target.engine, key, LogOptions(follow=False, tail=5))
+    assert {line.source for line in task_lines} == {key.id}
 
 
-async def test_a_container_log_that_is_followed_stays_open(target: Target) -> None:
-    _, lines = await a_logging_service(target)
+async def test_followed_container_log_stays_open(target: Target) -> None:
+    _, lines = await find_logging_service(target)
     task = next(t for t in await target.engine.list(Kind.TASK) if isinstance(t, Task) and t.id == lines[0].source)
     local = [c for c in await target.running() if c.task_id == task.id] or await target.running()
     async with target.engine.logs(local[0].key, LogOptions(follow=True, tail=1)) as batches:
@@ -95,6 +95,6 @@ async def test_a_container_log_that_is_followed_stays_open(target: Target) -> No
         reading.cancel()
 
 
-async def test_the_log_of_nothing_is_not_found(target: Target) -> None:
+async def test_log_of_missing_container_raises_not_found(target: Target) -> None:
     with pytest.raises(NotFound):
         await lines_of(target.engine, Key(Kind.CONTAINER, NOWHERE), LogOptions())

@@ -11,7 +11,7 @@ from tests.lab.lab import Lab
 pytestmark = pytest.mark.lab
 
 
-def test_a_task_that_exits_with_zero_in_a_loop_fails(lab: Lab) -> None:
+def test_task_exiting_with_zero_in_a_loop_is_failing(lab: Lab) -> None:
     url = f"unix://{lab.manager.socket}"
     create = f"do --yes -- docker service create --name daemonizes --no-resolve-image --restart-delay 0s {BOX} sleep 1"
     try:

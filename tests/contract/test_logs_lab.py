@@ -1,4 +1,4 @@
-"""Followed logs on a real swarm, where a manager is silent about what it cannot pass on."""
+"""Followed logs on a real swarm, where a manager silently omits the nodes that it cannot reach."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from tui.logs.feed import LogFeed
 
 pytestmark = pytest.mark.lab
 KINDS = frozenset({Kind.NODE, Kind.SERVICE})
-PATIENCE = 120.0
+TIMEOUT = 120.0
 COUNT = "i=0; while :; do i=$((i+1)); echo $i; sleep 0.5; done"
 
 
 async def until(condition: Callable[[], bool], what: str) -> None:
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not condition():
-        assert time.monotonic() < end, f"it never came to pass: {what}"
+        assert time.monotonic() < end, f"timed out waiting for {what}"
         await asyncio.sleep(0.1)
 
 
@@ -54,14 +54,14 @@ async def followed(lab: Lab, *options: str, script: str) -> AsyncIterator[tuple[
 
 
 @pytest.mark.parametrize("terminal", ["--tty=false", "--tty"])
-async def test_last_words_without_a_newline_are_shown(lab: Lab, terminal: str) -> None:
-    words = 'echo starting; printf "fatal: no config"; exit 1'
-    async with followed(lab, terminal, "--restart-condition=none", script=words) as (_, buffer):
+async def test_last_line_without_a_newline_is_shown(lab: Lab, terminal: str) -> None:
+    script = 'echo starting; printf "fatal: no config"; exit 1'
+    async with followed(lab, terminal, "--restart-condition=none", script=script) as (_, buffer):
         await until(lambda: len(buffer.lines()) == 2, "both lines")
         assert [line.text for line in buffer.lines()] == ["starting", "fatal: no config"]
 
 
-async def test_each_line_comes_once_through_a_pulled_cable_and_a_killed_engine(lab: Lab) -> None:
+async def test_lines_arrive_once_despite_cut_link_and_killed_engine(lab: Lab) -> None:
     _, cut, killed = lab.engines
     async with followed(lab, "--mode=global", script=COUNT) as (feed, buffer):
 
@@ -73,7 +73,7 @@ async def test_each_line_comes_once_through_a_pulled_cable_and_a_killed_engine(l
         cut.cut_link()
         killed.kill_engine()
         try:
-            await until(lambda: len(feed.missing) == 2, "a word that both are missing")
+            await until(lambda: len(feed.missing) == 2, "both nodes to be reported missing")
         finally:
             cut.restore_link()
             await asyncio.to_thread(killed.start_engine)
@@ -81,21 +81,21 @@ async def test_each_line_comes_once_through_a_pulled_cable_and_a_killed_engine(l
         back = time.time()
         await until(lambda: len(nodes(back)) == 3 and not feed.missing, "new lines of all nodes")
         # AND none is there twice, and none is missing
-        found: dict[str, list[int]] = defaultdict(list)
+        by_source: dict[str, list[int]] = defaultdict(list)
         for line in buffer.lines():
-            found[line.source].append(int(line.text))
-        for numbers in found.values():
+            by_source[line.source].append(int(line.text))
+        for numbers in by_source.values():
             assert sorted(numbers) == list(range(1, max(numbers) + 1))
 
 
-async def test_a_node_that_the_manager_lost_is_read_on_its_engine_and_a_gap_is_told(lab: Lab) -> None:
+async def test_node_lost_by_the_manager_is_read_directly_and_gaps_are_reported(lab: Lab) -> None:
     worker = lab.nodes["worker2"]
     create = ("service", "create", "-d", "-q", "--no-resolve-image", "--name=logged", "--mode=global", BOX)
     service_id = lab.manager.docker(*create, "sh", "-c", COUNT).strip()
     rule = ("OUTPUT", "-p", "tcp", "--dport", "2377", "-j", "DROP")
     buffer = LogBuffer()
 
-    def told(text: str) -> bool:
+    def has_note(text: str) -> bool:
         notes = (entry for entry in (buffer[at] for at in range(len(buffer))) if isinstance(entry, LogNote))
         return any(re.search(text, note.text) for note in notes)
 
@@ -104,8 +104,8 @@ async def test_a_node_that_the_manager_lost_is_read_on_its_engine_and_a_gap_is_t
         feed = LogFeed(cluster, Key(Kind.SERVICE, service_id), LogOptions(), buffer, lambda: None)
 
         def numbers() -> list[int]:
-            here = next((node.id for node in cluster.snapshot.nodes.values() if node.name == worker.name), "")
-            return [int(line.text) for line in buffer.lines() if line.node_id == here]
+            node_id = next((node.id for node in cluster.snapshot.nodes.values() if node.name == worker.name), "")
+            return [int(line.text) for line in buffer.lines() if line.node_id == node_id]
 
         try:
             await until(lambda: service_id in cluster.snapshot.services, "the service")
@@ -113,18 +113,20 @@ async def test_a_node_that_the_manager_lost_is_read_on_its_engine_and_a_gap_is_t
             await until(lambda: len(numbers()) > 3, "its lines")
             # WHEN a node does not reach the managers any more, but can be reached over SSH
             worker.run("iptables", "-I", *rule)
-            await until(lambda: told("worker2: read from its own engine"), "a word about the way")
+            await until(
+                lambda: has_note("worker2: reading directly from its engine"), "the note about reading directly"
+            )
             seen = len(numbers())
             await until(lambda: len(numbers()) > seen + 3, "its lines from there")
             # THEN each line is there once
             assert numbers() == list(range(1, len(numbers()) + 1))
             # AND when its engine ends as well, the log says where it was not read
             await asyncio.to_thread(worker.kill_engine)
-            await until(lambda: told("worker2: not read from here on"), "the gap")
+            await until(lambda: has_note("worker2: logs missing from here on"), "the gap")
             worker.run("iptables", "-D", *rule)
             await asyncio.to_thread(worker.start_engine)
-            # Lines from before the end may still come: the log says then that they do.
-            await until(lambda: told(r"worker2:? (not read|did not answer) from [\d:]+ to [\d:]+"), "its end")
+            # Earlier lines may still arrive, in which case the note says that they were read later.
+            await until(lambda: has_note(r"worker2:? (logs missing|did not respond) from [\d:]+ to [\d:]+"), "its end")
             await until(lambda: not feed.missing, "all nodes")
         finally:
             feed.stop()

@@ -128,8 +128,8 @@ class Bench:
         """``None`` where it is refused."""
         request = parse_line(f"docker {line}")
         assert isinstance(request, Request), request
-        around = CommandEnvironment(environ={"DOCKER_CONFIG": str(self.config)})
-        prepared = await self.changer.prepare(request, around, expected=())
+        environment = CommandEnvironment(environ={"DOCKER_CONFIG": str(self.config)})
+        prepared = await self.changer.prepare(request, environment, expected=())
         return prepared if isinstance(prepared, Prepared) else None
 
     def docker(self, line: str) -> bool:
@@ -152,7 +152,7 @@ async def bench(lab: Lab, request: pytest.FixtureRequest, tmp_path: Path) -> Asy
 
 
 @pytest.mark.parametrize("noun", ["container", "volume", "network", "image"])
-async def test_a_prune_removes_nothing_that_docker_keeps(bench: Bench, noun: str) -> None:
+async def test_prune_removes_nothing_that_docker_keeps(bench: Bench, noun: str) -> None:
     compared = 0
     for round_number in range(ROUNDS):
         # GIVEN objects, filters and a config.json at random; the last round has no filters
@@ -165,8 +165,8 @@ async def test_a_prune_removes_nothing_that_docker_keeps(bench: Bench, noun: str
         defaults = [] if plain else bench.random.choice(DEFAULT_FILTERS)
         (bench.config / "config.json").write_text(json.dumps({"pruneFilters": defaults}))
         has_all = noun == "image" or (noun == "volume" and bench.node.current)
-        every = " --all" if has_all and (plain or bench.random.random() < 0.5) else ""
-        line = f"{noun} prune -f{every} " + " ".join(f"--filter {text}" for text in (f"label={MARK}", *chosen))
+        all_flag = " --all" if has_all and (plain or bench.random.random() < 0.5) else ""
+        line = f"{noun} prune -f{all_flag} " + " ".join(f"--filter {text}" for text in (f"label={MARK}", *chosen))
         if plain:
             bench.add(noun, unused=True)
         # WHEN it is planned, and docker does it
@@ -193,7 +193,7 @@ async def test_a_prune_removes_nothing_that_docker_keeps(bench: Bench, noun: str
     assert compared
 
 
-async def test_rmi_does_what_is_predicted(bench: Bench) -> None:
+async def test_rmi_matches_its_prediction(bench: Bench) -> None:
     for round_number in range(ROUNDS):
         # GIVEN images with several names, children and containers, and a command at random
         if round_number % 20 == 19:
@@ -216,22 +216,22 @@ async def test_rmi_does_what_is_predicted(bench: Bench) -> None:
         assert (outcome.state is OutcomeState.REFUSED) == bool(removal.refused), (line, outcome.message)
 
 
-async def test_an_old_image_that_just_arrived_is_as_old_as_docker_says(bench: Bench) -> None:
-    # GIVEN an image that was built before a moment, and named after it
+async def test_until_filter_matches_docker_for_a_retagged_image(bench: Bench) -> None:
+    # GIVEN an image that was built before the cutoff and tagged after it
     image = bench.image()
-    moment = int(time.time()) + 2
-    while time.time() <= moment:
+    cutoff = int(time.time()) + 2
+    while time.time() <= cutoff:
         await asyncio.sleep(0.05)
     bench.api("POST", f"/images/{image}/tag", repo=MARK, tag="late")
-    # WHEN images up to that moment are pruned THEN it goes only where docker removes it
-    line = f"image prune -af --filter label={MARK} --filter until={moment}"
+    # WHEN images up to the cutoff are pruned THEN the plan removes it only if docker does
+    line = f"image prune -af --filter label={MARK} --filter until={cutoff}"
     prepared = await bench.prepare(line)
     assert prepared is not None
     assert bench.docker(line)
     assert prepared.changes == (not bench.inventory("image")) == (not bench.node.current)
 
 
-async def test_a_name_that_changed_hands_after_the_plan_is_not_removed(bench: Bench) -> None:
+async def test_name_reused_after_the_plan_is_not_removed(bench: Bench) -> None:
     # GIVEN plans that remove a volume and a tag
     bench.api("POST", "/volumes/create", {"Name": MARK, "Labels": {MARK: "first"}})
     bench.image("lab/box:1", f"{MARK}:1")
@@ -250,9 +250,7 @@ async def test_a_name_that_changed_hands_after_the_plan_is_not_removed(bench: Be
     assert f"{MARK}:1" in bench.inventory("image")
 
 
-async def test_df_counts_what_docker_prunes_with_its_configuration(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_df_honours_docker_prune_filters(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN stopped containers, and a config.json that keeps one of them and all images
     for labels in ({MARK: "goes"}, {MARK: "goes", "keep": ""}):
         bench.api("POST", "/containers/create", {"Image": "lab/box:1", "Cmd": ["true"], "Labels": labels})
@@ -269,7 +267,7 @@ async def test_df_counts_what_docker_prunes_with_its_configuration(
 
 
 @pytest.mark.parametrize("bench", ["containerd store"], indirect=True)
-async def test_rmi_of_a_platform_does_what_is_planned(bench: Bench, tmp_path: Path) -> None:
+async def test_rmi_of_a_platform_matches_its_plan(bench: Bench, tmp_path: Path) -> None:
     # GIVEN an image that shares no content with others: the engine would delete it from them too
     with tarfile.open(tmp_path / "layer.tar", "w") as tar:
         tar.addfile(tarfile.TarInfo(tmp_path.name))

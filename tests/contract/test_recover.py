@@ -23,9 +23,9 @@ from backends.change.run.journal import Ending
 from backends.change.run.recovery import Recovering, Unfinished, find_unfinished, prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.model import Kind
-from tests.contract.test_changer_contract import Desk, desk
+from tests.contract.test_changer_contract import ChangerHarness, harness
 
-__all__ = ["desk"]
+__all__ = ["harness"]
 NAMES = ("one", "two")
 CONTENT, PASSWORD = "new-content-4711", "hunter2-in-env"
 
@@ -33,9 +33,9 @@ CONTENT, PASSWORD = "new-content-4711", "hunter2-in-env"
 class Interruption:
     """Holds the sender in one of its writes, before or after the engine got it."""
 
-    def __init__(self, desk: Desk, monkeypatch: pytest.MonkeyPatch, number: int, *, arrives: bool) -> None:
+    def __init__(self, harness: ChangerHarness, monkeypatch: pytest.MonkeyPatch, number: int, *, arrives: bool) -> None:
         self.reached, self.resume = asyncio.Event(), asyncio.Event()
-        call, count = desk.cluster.engine.call, 0
+        call, count = harness.cluster.engine.call, 0
 
         async def held(method: str, path: str, **more: Any) -> Any:
             nonlocal count
@@ -47,7 +47,7 @@ class Interruption:
             await self.resume.wait()
             return response if arrives else await call(method, path, **more)
 
-        monkeypatch.setattr(desk.cluster.engine, "call", held)
+        monkeypatch.setattr(harness.cluster.engine, "call", held)
 
     async def kill(self, work: Awaitable[object]) -> None:
         task = asyncio.ensure_future(work)
@@ -63,30 +63,30 @@ def _request(line: str) -> Request:
     return request
 
 
-async def _specs(desk: Desk) -> dict[str, Any]:
-    services: Any = await desk.cluster.engine.call("GET", "/services")
+async def _specs(harness: ChangerHarness) -> dict[str, Any]:
+    services: Any = await harness.cluster.engine.call("GET", "/services")
     return {service["Spec"]["Name"]: service["Spec"] for service in services if service["Spec"]["Name"] in NAMES}
 
 
-async def _secrets(desk: Desk) -> list[str]:
-    specs = await _specs(desk)
+async def _secrets(harness: ChangerHarness) -> list[str]:
+    specs = await _specs(harness)
     return [specs[name]["TaskTemplate"]["ContainerSpec"]["Secrets"][0]["SecretName"] for name in NAMES]
 
 
 @pytest.fixture
-async def services(desk: Desk) -> Desk:
-    """``one`` and ``two`` use the secret ``db_password``; they have no tasks, so that nobody waits for any."""
-    desk.cluster.watch(Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK})))
-    await desk.cluster.engine.call("POST", "/secrets/create", body={"Name": "db_password", "Data": "eA=="})
+async def services(harness: ChangerHarness) -> ChangerHarness:
+    """``one`` and ``two`` use the secret ``db_password``; they have no tasks, so there is no rollout to wait for."""
+    harness.cluster.watch(Interest(kinds=frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK})))
+    await harness.cluster.engine.call("POST", "/secrets/create", body={"Name": "db_password", "Data": "eA=="})
     for name in NAMES:
         line = f"service create -d --name {name} --replicas 0 --secret db_password -e PASSWORD={PASSWORD} nginx"
-        await desk.changer.submit(await desk.prepare(line))
-    await desk.until(lambda: {service.name for service in desk.cluster.snapshot.services.values()} >= {*NAMES})
-    return desk
+        await harness.changer.submit(await harness.prepare(line))
+    await harness.until(lambda: {service.name for service in harness.cluster.snapshot.services.values()} >= {*NAMES})
+    return harness
 
 
-async def _rotation(desk: Desk) -> Callable[[], Awaitable[object]]:
-    specs = await _specs(desk)
+async def _rotation(harness: ChangerHarness) -> Callable[[], Awaitable[object]]:
+    specs = await _specs(harness)
     updates = [
         rotation_update(
             name, references(specs[name], "secret", "db_password"), "secret", "db_password", "db_password_v2"
@@ -94,57 +94,59 @@ async def _rotation(desk: Desk) -> Callable[[], Awaitable[object]]:
         for name in NAMES
     ]
     create = SecretCreate(name="db_password_v2", file="-", content=CONTENT.encode())
-    batch = await prepare_all(desk.changer, [create, *updates], expected=())
+    batch = await prepare_all(harness.changer, [create, *updates], expected=())
     assert isinstance(batch, Batch), batch
     return lambda: batch.apply(lambda _: None)
 
 
-async def _unfinished(desk: Desk) -> Unfinished:
-    (change,), unreadable = await find_unfinished(desk.changer)
+async def _unfinished(harness: ChangerHarness) -> Unfinished:
+    (change,), unreadable = await find_unfinished(harness.changer)
     assert not unreadable
     return change
 
 
-async def _planned(desk: Desk, *, undo: bool) -> Recovering:
-    request = (await _unfinished(desk)).request(undo=undo)
+async def _planned(harness: ChangerHarness, *, undo: bool) -> Recovering:
+    request = (await _unfinished(harness)).request(undo=undo)
     assert not isinstance(request, str), request
-    planned = await prepare_recovery(desk.changer, request)
+    planned = await prepare_recovery(harness.changer, request)
     assert isinstance(planned, Recovering), planned
     return planned
 
 
-async def _made(planned: Recovering) -> ChangeResult:
+async def _execute(planned: Recovering) -> ChangeResult:
     return await planned.execute(lambda _: None, lambda *_: None)
 
 
-def _files(desk: Desk) -> list[Path]:
-    return sorted((desk.path.parent / shutdown.FOLDER).iterdir())
+def _files(harness: ChangerHarness) -> list[Path]:
+    return sorted((harness.path.parent / shutdown.FOLDER).iterdir())
 
 
 @pytest.mark.parametrize(("number", "arrives", "undo"), [(1, True, False), (2, True, True), (3, False, False)])
-async def test_a_killed_rotation_is_finished_or_undone(
-    services: Desk, monkeypatch: pytest.MonkeyPatch, number: int, arrives: bool, undo: bool
+async def test_killed_rotation_is_finished_or_undone(
+    services: ChangerHarness, monkeypatch: pytest.MonkeyPatch, number: int, arrives: bool, undo: bool
 ) -> None:
     await Interruption(services, monkeypatch, number, arrives=arrives).kill((await _rotation(services))())
     record = _files(services)[0]
     assert json.loads(record.read_text())["format"] == 1
     assert (stat.S_IMODE(record.stat().st_mode), stat.S_IMODE(record.parent.stat().st_mode)) == (0o600, 0o700)
     assert not any(secret in record.read_text() for secret in (CONTENT, PASSWORD, "bmV3LWNvbnRlbnQ"))
-    end = await _made(await _planned(services, undo=undo))
+    end = await _execute(await _planned(services, undo=undo))
     assert end.ending is Ending.DONE, end.text
     assert await _secrets(services) == ["db_password" if undo else "db_password_v2"] * 2
     assert ("db_password_v2" in json.dumps(await services.cluster.engine.call("GET", "/secrets"))) is not undo
     assert not _files(services)
 
 
-async def test_a_change_of_which_nothing_arrived_is_forgotten(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_change_with_no_applied_step_is_discarded(
+    services: ChangerHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
     await Interruption(services, monkeypatch, 1, arrives=False).kill((await _rotation(services))())
     assert await find_unfinished(services.changer) == ([], [])
     assert not _files(services)
 
 
-async def test_a_signal_lets_a_change_finish_which_nobody_else_is_offered(
-    services: Desk, monkeypatch: pytest.MonkeyPatch
+async def test_running_change_finishes_on_signal_and_is_not_offered(
+    services: ChangerHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(shutdown, "HURRY_AFTER", 0.0)
     interruption = Interruption(services, monkeypatch, 2, arrives=True)
@@ -159,7 +161,7 @@ async def test_a_signal_lets_a_change_finish_which_nobody_else_is_offered(
     await task
 
 
-async def test_an_engine_that_hangs_does_not_hold_the_end(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_hung_engine_does_not_block_shutdown(services: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shutdown, "HURRY_AFTER", 0.01)
     monkeypatch.setattr(shutdown, "LIMIT", 0.02)
     interruption = Interruption(services, monkeypatch, 2, arrives=False)
@@ -170,13 +172,13 @@ async def test_an_engine_that_hangs_does_not_hold_the_end(services: Desk, monkey
     assert (await _unfinished(services)).summary.startswith("1 of 3 steps done")
 
 
-async def _half_scaled(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
-    prepared = await desk.prepare("service scale -d one=1 two=2")
-    await Interruption(desk, monkeypatch, 2, arrives=False).kill(desk.changer.submit(prepared))
+async def _half_scaled(harness: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
+    prepared = await harness.prepare("service scale -d one=1 two=2")
+    await Interruption(harness, monkeypatch, 2, arrives=False).kill(harness.changer.submit(prepared))
 
 
-async def test_one_command_for_several_names_is_recovered_name_by_name(
-    services: Desk, monkeypatch: pytest.MonkeyPatch
+async def test_multi_name_command_is_recovered_per_name(
+    services: ChangerHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await _half_scaled(services, monkeypatch)
     change = await _unfinished(services)
@@ -184,15 +186,15 @@ async def test_one_command_for_several_names_is_recovered_name_by_name(
     assert [c.line for c in change.commands(undo=True)[0]] == ["docker service scale one=0"]
 
 
-async def test_only_one_of_two_processes_recovers(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_only_one_of_two_processes_recovers(services: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
     await _half_scaled(services, monkeypatch)
     finish, undo = await _planned(services, undo=False), await _planned(services, undo=True)
-    assert (await _made(finish)).ok
-    assert "Another dnet-tui" in (await _made(undo)).text
+    assert (await _execute(finish)).ok
+    assert "Another dnet-tui" in (await _execute(undo)).text
     assert (await _specs(services))["one"]["Mode"]["Replicated"]["Replicas"] == 1
 
 
-async def test_an_object_that_was_created_again_is_left_alone(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_recreated_object_is_untouched(services: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
     prepared = await services.prepare("service rm one two")
     await Interruption(services, monkeypatch, 2, arrives=False).kill(services.changer.submit(prepared))
     change = await _unfinished(services)
@@ -201,10 +203,10 @@ async def test_an_object_that_was_created_again_is_left_alone(services: Desk, mo
         await services.changer.submit(await services.prepare(line))
     request = change.request(undo=False)
     assert not isinstance(request, str)
-    assert "removed and created again" in str(await prepare_recovery(services.changer, request))
+    assert "removed and recreated" in str(await prepare_recovery(services.changer, request))
 
 
-async def test_a_step_with_a_secret_cannot_be_finished(services: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_step_with_a_secret_cannot_be_finished(services: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
     requests = [_request(f"service update -d --env-add PASSWORD={CONTENT} {name}") for name in NAMES]
     batch = await prepare_all(services.changer, requests, expected=())
     assert isinstance(batch, Batch)
@@ -215,8 +217,8 @@ async def test_a_step_with_a_secret_cannot_be_finished(services: Desk, monkeypat
     assert [c.line for c in change.commands(undo=True)[0]] == ["docker service rollback one"]
 
 
-async def test_records_of_other_clusters_and_formats_are_left_alone(
-    services: Desk, monkeypatch: pytest.MonkeyPatch
+async def test_records_of_other_clusters_and_formats_are_ignored(
+    services: ChangerHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await _half_scaled(services, monkeypatch)
     path = _files(services)[0]

@@ -76,21 +76,21 @@ class Deploy:
                 writer.write(data)
         responded.set()
 
-    async def start(self, *words: str, output: int, cwd: Path) -> asyncio.subprocess.Process:
+    async def start(self, *args: str, output: int, cwd: Path) -> asyncio.subprocess.Process:
         environ = {**os.environ, "XDG_STATE_HOME": str(self.folder), "PYTHONPATH": str(ROOT)}
-        command = (sys.executable, "-m", "dnet_tui", "-H", f"unix://{self.socket}", *words)
+        command = (sys.executable, "-m", "dnet_tui", "-H", f"unix://{self.socket}", *args)
         return await asyncio.create_subprocess_exec(
             *command, stdin=asyncio.subprocess.DEVNULL, stdout=output, stderr=output, env=environ, cwd=cwd
         )
 
-    async def begin(self, output: int) -> asyncio.subprocess.Process:
+    async def start_deploy(self, output: int) -> asyncio.subprocess.Process:
         line = "do --yes -- docker stack deploy --resolve-image never -c s.yml half"
         process = await self.start(*line.split(), output=output, cwd=self.folder)
         await asyncio.wait_for(self.held.wait(), 60)
         return process
 
-    async def run(self, *words: str) -> tuple[int | None, str]:
-        process = await self.start(*words, output=asyncio.subprocess.PIPE, cwd=Path("/"))
+    async def run(self, *args: str) -> tuple[int | None, str]:
+        process = await self.start(*args, output=asyncio.subprocess.PIPE, cwd=Path("/"))
         output = await asyncio.wait_for(process.communicate(), 90)
         return process.returncode, b"".join(output).decode()
 
@@ -117,9 +117,9 @@ async def deploy(lab: Lab) -> AsyncIterator[Deploy]:
                 lab.manager.docker("stack", "rm", "half")
 
 
-async def test_a_deploy_finishes_after_its_terminal_has_gone(deploy: Deploy) -> None:
+async def test_deploy_finishes_after_hangup(deploy: Deploy) -> None:
     master, terminal = pty.openpty()
-    process = await deploy.begin(terminal)
+    process = await deploy.start_deploy(terminal)
     os.close(terminal)
     os.close(master)
     process.send_signal(signal.SIGHUP)
@@ -130,25 +130,25 @@ async def test_a_deploy_finishes_after_its_terminal_has_gone(deploy: Deploy) -> 
     assert not deploy.records
 
 
-@pytest.mark.parametrize(("way", "services"), [("finish", ["half_a", "half_b", "half_c"]), ("undo", [])])
-async def test_a_killed_deploy_is_finished_or_undone(deploy: Deploy, way: str, services: list[str]) -> None:
-    process = await deploy.begin(asyncio.subprocess.DEVNULL)
+@pytest.mark.parametrize(("action", "services"), [("finish", ["half_a", "half_b", "half_c"]), ("undo", [])])
+async def test_killed_deploy_is_finished_or_undone(deploy: Deploy, action: str, services: list[str]) -> None:
+    process = await deploy.start_deploy(asyncio.subprocess.DEVNULL)
     process.kill()
     await process.wait()
     deploy.drop = True
     deploy.release.set()
     assert deploy.services == ["half_a"]
     assert "hunter2" not in deploy.records[0].read_text()
-    if way == "undo":
-        assert "was interrupted and may be half done; dnet-tui recover" in (await deploy.run("services"))[1]
-    code, output = await deploy.run("recover", way, "--yes")
+    if action == "undo":
+        assert "was interrupted and may be incomplete; run dnet-tui recover" in (await deploy.run("services"))[1]
+    code, output = await deploy.run("recover", action, "--yes")
     assert code == 0, output
     assert deploy.services == services
     assert ("half_default" in deploy.lab.manager.docker("network", "ls")) is bool(services)
     assert not deploy.records
 
 
-async def test_a_create_that_arrived_after_the_kill_is_recognised(deploy: Deploy) -> None:
+async def test_create_that_arrived_after_the_kill_is_recognised(deploy: Deploy) -> None:
     service = {
         "image": BOX,
         "command": ["sleep", "1d"],
@@ -161,7 +161,7 @@ async def test_a_create_that_arrived_after_the_kill_is_recognised(deploy: Deploy
         "deploy": {"replicas": 0, "update_config": {"delay": "1s"}, "restart_policy": {"condition": "none"}},
     }
     (deploy.folder / "s.yml").write_text(json.dumps({"version": "3.8", "services": dict.fromkeys("abc", service)}))
-    process = await deploy.begin(asyncio.subprocess.DEVNULL)
+    process = await deploy.start_deploy(asyncio.subprocess.DEVNULL)
     process.kill()
     await process.wait()
     deploy.release.set()
@@ -177,7 +177,7 @@ async def test_a_create_that_arrived_after_the_kill_is_recognised(deploy: Deploy
         deploy.lab.manager.docker("service", "rm", "half_c")
 
 
-async def test_a_one_shot_service_ends_the_wait_of_a_deploy(deploy: Deploy) -> None:
+async def test_deploy_does_not_wait_for_a_completed_one_shot_service(deploy: Deploy) -> None:
     service = {"image": BOX, "command": ["true"], "deploy": {"restart_policy": {"condition": "on-failure"}}}
     file = deploy.folder / "once.yml"
     file.write_text(json.dumps({"version": "3.8", "services": {"init": service}}))

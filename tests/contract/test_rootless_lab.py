@@ -52,7 +52,7 @@ def node() -> Iterator[LabNode]:
         lab.down()
 
 
-def dnet_tui(node: LabNode, command: str, *words: str) -> subprocess.CompletedProcess[str]:
+def dnet_tui(node: LabNode, command: str, *args: str) -> subprocess.CompletedProcess[str]:
     """Runs with another user ID than root's, since root would enter the networks without a helper."""
     line = [
         "unshare",
@@ -64,19 +64,19 @@ def dnet_tui(node: LabNode, command: str, *words: str) -> subprocess.CompletedPr
         HOST,
         command,
         "--allow-helper",
-        *words,
+        *args,
     ]
     return subprocess.run(node.enter(line, cwd=REPOSITORY), capture_output=True, text=True, timeout=60)
 
 
 @pytest.mark.parametrize(("port", "code", "cause"), [(80, 0, None), (81, 1, "wrong-port")])
 def test_trace_enters_the_containers(node: LabNode, port: int, code: int, cause: str | None) -> None:
-    done = dnet_tui(node, "trace", "--json", "client", f"server:{port}")
-    assert (done.returncode, json.loads(done.stdout)["cause"] or None) == (code, cause), done.stderr
+    result = dnet_tui(node, "trace", "--json", "client", f"server:{port}")
+    assert (result.returncode, json.loads(result.stdout)["cause"] or None) == (code, cause), result.stderr
 
 
-def test_the_nodes_programs_run_but_cannot_change_its_files(node: LabNode) -> None:
-    done = dnet_tui(node, "exec", "--tools", "client", "--", "sh", "-c", "ip -br a; touch /node/home/ops/file")
-    assert "eth0" in done.stdout
-    assert "Read-only file system" in done.stdout + done.stderr
+def test_host_tools_run_with_a_read_only_file_system(node: LabNode) -> None:
+    result = dnet_tui(node, "exec", "--tools", "client", "--", "sh", "-c", "ip -br a; touch /node/home/ops/file")
+    assert "eth0" in result.stdout
+    assert "Read-only file system" in result.stdout + result.stderr
     assert node.run("docker", "-H", HOST, "ps", "-aq", "--filter", "label=dnet-tui.helper") == ""

@@ -1,5 +1,4 @@
-"""Certificates with OpenSSH's own tools: a user's, signed by an authority that sshd trusts, and a host's, by one that
-known_hosts names."""
+"""User and host certificates, signed with ssh-keygen and checked against a real sshd."""
 
 from __future__ import annotations
 
@@ -27,7 +26,7 @@ NODE = "notcp"
 
 @dataclass
 class Authority:
-    """Signs keys, which it makes, all in one folder."""
+    """A certificate authority that generates and signs keys in one folder."""
 
     folder: Path
 
@@ -48,8 +47,8 @@ class Authority:
         return f"@cert-authority {pattern} {(self.folder / 'ca.pub').read_text()}"
 
 
-def _keygen(*words: str) -> None:
-    subprocess.run(["ssh-keygen", *words], check=True, stdin=subprocess.DEVNULL)
+def _keygen(*args: str) -> None:
+    subprocess.run(["ssh-keygen", *args], check=True, stdin=subprocess.DEVNULL)
 
 
 @pytest.fixture
@@ -61,7 +60,7 @@ def authority(tmp_path: Path) -> Authority:
 
 @pytest.fixture
 def machine(ssh_lab: Lab) -> Iterator[LabNode]:
-    """A machine whose sshd is as it was afterwards."""
+    """A machine whose sshd configuration is restored afterwards."""
     node = ssh_lab.nodes[NODE]
     node.run("cp", "-a", "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.kept")
     try:
@@ -91,8 +90,8 @@ async def target(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> SshTarget:
     return await login(ssh_lab, NODE)
 
 
-async def used(target: SshTarget) -> str:
-    """The login that worked, in the words of the screen. Nobody is there to be asked."""
+async def login_method(target: SshTarget) -> str:
+    """Logs in without prompts, and returns the method as it is displayed."""
     pool = SshPool()
     try:
         async with pool.lease(target) as link:
@@ -102,21 +101,21 @@ async def used(target: SshTarget) -> str:
         await pool.close()
 
 
-async def test_a_users_certificate_lets_in_where_its_key_is_known_to_nobody(
+async def test_user_certificate_logs_in_without_authorized_keys(
     machine: LabNode, target: SshTarget, authority: Authority
 ) -> None:
     # GIVEN a key that no authorized_keys has, and an sshd that trusts an authority
     key = authority.make("id")
-    mine = replace(target, keys=(str(key),), agent="", keys_only=True)
+    client = replace(target, keys=(str(key),), agent="", keys_only=True)
     certificate = authority.sign(key.with_suffix(".pub"), "root")
     configure(machine, "TrustedUserCAKeys", "/etc/ssh/user_ca.pub", (authority.folder / "ca.pub").read_text())
-    # THEN its certificate, which lies beside it as ssh-keygen left it, is what lets us in
-    assert await used(mine) == "certificate"
-    # AND one that lies elsewhere, where ssh_config names it
+    # THEN the certificate next to the key is used
+    assert await login_method(client) == "certificate"
+    # AND so is one at a path given in ssh_config
     elsewhere = certificate.rename(authority.folder / "elsewhere-cert.pub")
     with pytest.raises(AuthRefused):
-        await used(mine)
-    assert await used(replace(mine, certificates=(str(elsewhere),))) == "certificate"
+        await login_method(client)
+    assert await login_method(replace(client, certificates=(str(elsewhere),))) == "certificate"
 
 
 @pytest.mark.parametrize(
@@ -124,37 +123,37 @@ async def test_a_users_certificate_lets_in_where_its_key_is_known_to_nobody(
     [("somebody", ()), ("root", ("-V", "20200101:20200102"))],
     ids=["of another user", "out of date"],
 )
-async def test_a_users_certificate_that_does_not_hold_is_refused(
+async def test_invalid_user_certificate_is_refused(
     machine: LabNode, target: SshTarget, authority: Authority, principal: str, options: tuple[str, ...]
 ) -> None:
     key = authority.make("id")
     authority.sign(key.with_suffix(".pub"), principal, options=options)
     configure(machine, "TrustedUserCAKeys", "/etc/ssh/user_ca.pub", (authority.folder / "ca.pub").read_text())
     with pytest.raises(AuthRefused) as caught:
-        await used(replace(target, keys=(str(key),), agent="", keys_only=True))
+        await login_method(replace(target, keys=(str(key),), agent="", keys_only=True))
     assert f"{key}" in str(caught.value)
 
 
-async def test_a_hosts_certificate_is_trusted_by_the_authority_in_known_hosts(
+async def test_host_certificate_is_trusted_through_cert_authority(
     machine: LabNode, target: SshTarget, authority: Authority, tmp_path: Path
 ) -> None:
     # GIVEN a host whose key no known_hosts has, with a certificate of an authority
     public = authority.folder / "host.pub"
     public.write_text(machine.run("ssh-keygen", "-y", "-f", "/etc/ssh/lab_host_key"))
-    known = tmp_path / "known_hosts"
-    mine = replace(target, known_hosts=(str(known),), system_known_hosts=())
+    known_hosts = tmp_path / "known_hosts"
+    client = replace(target, known_hosts=(str(known_hosts),), system_known_hosts=())
     certificate = authority.sign(public, machine.address, options=("-h",))
     configure(machine, "HostCertificate", "/etc/ssh/lab_host_key-cert.pub", certificate.read_text())
     # THEN it is unknown without the authority
-    known.write_text("")
+    known_hosts.write_text("")
     with pytest.raises(HostKeyUnknown):
-        await used(mine)
+        await login_method(client)
     # AND known with it, for the hosts that its line names only
-    known.write_text(authority.line(f"{machine.address.rpartition('.')[0]}.*"))
-    assert (await used(mine)).startswith("key ")
-    known.write_text(authority.line("10.99.*"))
+    known_hosts.write_text(authority.line(f"{machine.address.rpartition('.')[0]}.*"))
+    assert (await login_method(client)).startswith("key ")
+    known_hosts.write_text(authority.line("10.99.*"))
     with pytest.raises(HostKeyUnknown):
-        await used(mine)
+        await login_method(client)
 
 
 @pytest.mark.parametrize(
@@ -162,17 +161,17 @@ async def test_a_hosts_certificate_is_trusted_by_the_authority_in_known_hosts(
     [("another.example", ()), ("", ("-V", "20200101:20200102"))],
     ids=["of another host", "out of date"],
 )
-async def test_a_hosts_certificate_that_does_not_hold_is_refused_in_words(
+async def test_invalid_host_certificate_is_refused_with_a_hint(
     machine: LabNode, target: SshTarget, authority: Authority, tmp_path: Path, principal: str, options: tuple[str, ...]
 ) -> None:
     public = authority.folder / "host.pub"
     public.write_text(machine.run("ssh-keygen", "-y", "-f", "/etc/ssh/lab_host_key"))
     certificate = authority.sign(public, principal or machine.address, options=("-h", *options))
     configure(machine, "HostCertificate", "/etc/ssh/lab_host_key-cert.pub", certificate.read_text())
-    known = tmp_path / "known_hosts"
-    known.write_text(authority.line("*"))
-    # THEN the login is refused for that, and nobody is asked whether to trust it
+    known_hosts = tmp_path / "known_hosts"
+    known_hosts.write_text(authority.line("*"))
+    # THEN the login is refused, with no prompt to trust the host
     with pytest.raises(HostKeyRefused, match="host certificate") as caught:
-        await used(replace(target, known_hosts=(str(known),), system_known_hosts=()))
+        await login_method(replace(target, known_hosts=(str(known_hosts),), system_known_hosts=()))
     assert not isinstance(caught.value, HostKeyUnknown)
     assert "@cert-authority" in caught.value.hint

@@ -23,7 +23,7 @@ from tests.unit.ssh.ssh_double import Rules, dial_stdio, ssh_host
 for _module in (test_engine_contract, test_engine_contract_exec, test_engine_contract_streams):
     globals().update({name: test for name, test in vars(_module).items() if name.startswith("test_")})
 
-WAYS: Sequence[object] = [
+TRANSPORTS: Sequence[object] = [
     "fake forwarded",
     "fake dial-stdio",
     pytest.param("lab forwarded", marks=pytest.mark.lab),
@@ -31,32 +31,32 @@ WAYS: Sequence[object] = [
 ]
 
 
-@pytest.fixture(params=WAYS)
+@pytest.fixture(params=TRANSPORTS)
 async def target(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Target]:
     """The engines of the contract, reached over SSH."""
-    kind, way = request.param.split()
+    kind, method = request.param.split()
     async with contextlib.AsyncExitStack() as stack:
         if kind == "lab":
             lab = request.getfixturevalue("lab")
             monkeypatch.setattr(dial, "make_socket", sockets_in(lab.manager.pid))
-            where = await login(lab, lab.manager.name)
-            if way == "dial-stdio":
+            destination = await login(lab, lab.manager.name)
+            if method == "dial-stdio":
                 monkeypatch.setattr(EngineAccessFinder, "_try_forward", _never)
         else:
-            where = await stack.enter_async_context(_served(tmp_path, forwarded=way == "forwarded"))
+            destination = await stack.enter_async_context(_served(tmp_path, forwarded=method == "forwarded"))
         pool = SshPool()
         stack.push_async_callback(pool.close)
 
         async def resolve() -> Resolution:
-            return Resolution((where,))
+            return Resolution((destination,))
 
-        transport = SshTransport(resolve, pool, endpoint=f"ssh://{where}")
+        transport = SshTransport(resolve, pool, endpoint=f"ssh://{destination}")
         engine = SdkEngine(transport)
         stack.push_async_callback(engine.aclose)
         await engine.connect()
-        assert transport.how == ("ssh" if way == "forwarded" else "ssh, dial-stdio")
+        assert transport.how == ("ssh" if method == "forwarded" else "ssh, dial-stdio")
         yield Target(engine, kind == "lab")
 
 
@@ -64,7 +64,7 @@ async def target(
 async def _served(folder: Path, *, forwarded: bool) -> AsyncIterator[Login]:
     """The simulated engine on a machine of its own."""
     async with simulated() as socket_path:
-        rules = Rules(open_door=True)
+        rules = Rules(no_auth=True)
         if forwarded:
             rules.sockets["/var/run/docker.sock"] = socket_path
         else:

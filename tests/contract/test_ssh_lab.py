@@ -1,4 +1,4 @@
-"""SSH with real servers: everything that can be wrong with a machine, and links that are cut and restored."""
+"""SSH against real servers: misconfigured machines, and links that are cut and restored."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ pytestmark = pytest.mark.lab
 async def pool(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[SshPool]:
     """Connections that start at the gate."""
     monkeypatch.setattr(dial, "make_socket", sockets_in(ssh_lab.manager.pid))
-    made = SshPool()
-    yield made
-    await made.close()
+    ssh_pool = SshPool()
+    yield ssh_pool
+    await ssh_pool.close()
 
 
 @contextlib.asynccontextmanager
@@ -69,7 +69,9 @@ async def engine_on(
         ("inner", "ssh", "gate"),
     ],
 )
-async def test_every_engine_is_reached_in_its_way(ssh_lab: Lab, pool: SshPool, node: str, how: str, via: str) -> None:
+async def test_each_engine_uses_the_expected_access_method(
+    ssh_lab: Lab, pool: SshPool, node: str, how: str, via: str
+) -> None:
     async with engine_on(ssh_lab, pool, node) as (engine, transport):
         await engine.connect()
         assert (await engine.info()).name == node
@@ -80,26 +82,26 @@ async def test_every_engine_is_reached_in_its_way(ssh_lab: Lab, pool: SshPool, n
         assert transport.reach.link.server.startswith("SSH-2.0-OpenSSH")
 
 
-async def test_a_user_who_needs_sudo(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_user_without_socket_access_needs_sudo(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "gate", user="plain", sudo=True) as (engine, transport):
         await engine.connect()
         assert transport.how == "ssh, with sudo"
         assert (await engine.info()).name == "gate"
     async with engine_on(ssh_lab, pool, "gate", user="plain") as (engine, _):
-        with pytest.raises(PermissionRefused, match="plain may not use the engine") as caught:
+        with pytest.raises(PermissionRefused, match="plain has no permission to use the engine") as caught:
             await engine.connect()
         assert "permission denied" in caught.value.original
         assert "docker" in caught.value.hint
 
 
-async def test_a_user_whom_nothing_helps(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_failed_sudo_is_reported(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "gate", user="guest", sudo=True) as (engine, _):
         with pytest.raises(PermissionRefused) as caught:
             await engine.connect()
-        assert "sudo says" in caught.value.hint
+        assert "sudo failed" in caught.value.hint
 
 
-async def test_a_changed_and_an_unknown_key(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_changed_and_unknown_host_keys_are_refused(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "changed") as (engine, _):
         with pytest.raises(HostKeyChanged) as changed:
             await engine.connect()
@@ -110,7 +112,7 @@ async def test_a_changed_and_an_unknown_key(ssh_lab: Lab, pool: SshPool) -> None
             await engine.connect()
 
 
-async def test_machines_that_are_silent_down_or_not_there(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_unresponsive_down_and_missing_hosts_fail(ssh_lab: Lab, pool: SshPool) -> None:
     expected: dict[str, type[BackendError]] = {"silent": TimedOut, "down": Unreachable}
     for node, kind in expected.items():
         async with engine_on(ssh_lab, pool, node) as (engine, _):
@@ -122,7 +124,7 @@ async def test_machines_that_are_silent_down_or_not_there(ssh_lab: Lab, pool: Ss
             await link.connect()
 
 
-async def test_a_dead_machine_costs_the_others_nothing(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_dead_host_does_not_block_the_others(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "silent") as (dead, _), engine_on(ssh_lab, pool, "gate") as (engine, _):
         waiting = asyncio.create_task(dead.connect())
         await engine.connect()
@@ -131,16 +133,16 @@ async def test_a_dead_machine_costs_the_others_nothing(ssh_lab: Lab, pool: SshPo
         await asyncio.gather(waiting, return_exceptions=True)
 
 
-async def test_more_questions_than_the_server_allows_sessions(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_more_requests_than_max_sessions(ssh_lab: Lab, pool: SshPool) -> None:
     # GIVEN a server that allows four, one of which is an event stream's
     async with engine_on(ssh_lab, pool, "nostream") as (engine, _):
         await engine.connect()
         async with engine.events():
-            answers = await asyncio.gather(*(engine.list(Kind.NETWORK) for _ in range(20)))
-        assert all(answers)
+            responses = await asyncio.gather(*(engine.list(Kind.NETWORK) for _ in range(20)))
+        assert all(responses)
 
 
-async def test_nothing_is_left_on_the_machine(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_no_process_remains_after_close(ssh_lab: Lab, pool: SshPool) -> None:
     async with engine_on(ssh_lab, pool, "nostream") as (engine, _):
         await engine.connect()
         assert "dial-stdio" in ssh_lab.nodes["nostream"].run("ps", "ax", "-o", "args")
@@ -161,7 +163,7 @@ async def events_until(engine: SdkEngine, name: str, ready: asyncio.Event) -> li
 
 
 @pytest.mark.parametrize("node", ["inner", "nostream"])
-async def test_a_cut_link_ends_the_event_stream_and_is_back_unaided(ssh_lab: Lab, pool: SshPool, node: str) -> None:
+async def test_cut_link_ends_the_event_stream_and_reconnects(ssh_lab: Lab, pool: SshPool, node: str) -> None:
     machine = ssh_lab.nodes[node]
     async with engine_on(ssh_lab, pool, node) as (engine, transport), engine_on(ssh_lab, pool, "notcp") as (other, _):
         await engine.connect()
@@ -184,7 +186,7 @@ async def test_a_cut_link_ends_the_event_stream_and_is_back_unaided(ssh_lab: Lab
             assert (await other.info()).name == "notcp"
         finally:
             machine.restore_link()
-        # AND when it is back, so are we
+        # AND once it is restored, we reconnect
         async with asyncio.timeout(90):
             await back.wait()
         await engine.connect()
@@ -199,7 +201,7 @@ async def test_a_cut_link_ends_the_event_stream_and_is_back_unaided(ssh_lab: Lab
             machine.docker("network", "rm", f"after-{node}")
 
 
-async def test_a_short_cut_is_survived(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_connection_survives_a_short_outage(ssh_lab: Lab, pool: SshPool) -> None:
     machine = ssh_lab.nodes["notcp"]
     target = await login(ssh_lab, "notcp")
     async with pool.lease(target) as link:
@@ -211,7 +213,7 @@ async def test_a_short_cut_is_survived(ssh_lab: Lab, pool: SshPool) -> None:
         assert await link.connect() is connection
 
 
-async def test_a_restarted_sshd(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_link_reconnects_after_sshd_restart(ssh_lab: Lab, pool: SshPool) -> None:
     machine = ssh_lab.nodes["notcp"]
     target = await login(ssh_lab, "notcp")
     async with pool.lease(target) as link:
@@ -223,7 +225,7 @@ async def test_a_restarted_sshd(ssh_lab: Lab, pool: SshPool) -> None:
         assert await link.connect() is not first
 
 
-async def test_a_login_shell_on_a_machine(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_login_shell_on_a_host(ssh_lab: Lab, pool: SshPool) -> None:
     shell = await open_shell(pool, await login(ssh_lab, "inner"), size=(101, 33))
     await shell.write(
         b"PS1= PS2=; hostname; stty size; printf '\\377\\376\\n'; shopt -q login_shell && echo log''in; exit 5\n"
@@ -238,7 +240,7 @@ async def test_a_login_shell_on_a_machine(ssh_lab: Lab, pool: SshPool) -> None:
         assert expected in data
 
 
-async def test_a_link_cut_in_the_middle_of_a_shell(ssh_lab: Lab, pool: SshPool) -> None:
+async def test_cut_link_disconnects_a_shell(ssh_lab: Lab, pool: SshPool) -> None:
     machine = ssh_lab.nodes["notcp"]
     shell = await open_shell(pool, await login(ssh_lab, "notcp"))
     await shell.write(b"echo rea''dy\n")
@@ -251,7 +253,7 @@ async def test_a_link_cut_in_the_middle_of_a_shell(ssh_lab: Lab, pool: SshPool) 
         async with asyncio.timeout(90):
             while await shell.read():
                 pass
-            with pytest.raises(Disconnected, match="does not answer any more"):
+            with pytest.raises(Disconnected, match="stopped responding"):
                 await shell.wait()
     finally:
         machine.restore_link()

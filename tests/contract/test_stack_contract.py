@@ -45,7 +45,7 @@ secrets:
 
 
 @dataclass
-class Desk:
+class Project:
     """A folder with a compose file, and a changer on a simulated swarm."""
 
     changer: Changer
@@ -59,13 +59,13 @@ class Desk:
             (self.folder / "c.yaml").write_text(text)
         request = parse_line(line or f"docker stack deploy {options} -c c.yaml neu")
         assert isinstance(request, Request)
-        around = replace(self.changer.environment, environ=self.environ, folder=str(self.folder))
-        return await self.changer.prepare(request, around, expected=())
+        environment = replace(self.changer.environment, environ=self.environ, folder=str(self.folder))
+        return await self.changer.prepare(request, environment, expected=())
 
     async def planned(self, options: str = "", text: str = "", line: str = "") -> Prepared:
-        found = await self.plan(options, text, line)
-        assert isinstance(found, Prepared), found
-        return found
+        prepared = await self.plan(options, text, line)
+        assert isinstance(prepared, Prepared), prepared
+        return prepared
 
     async def done(self, prepared: Prepared) -> Outcome:
         outcome = await self.changer.submit(prepared)
@@ -77,132 +77,135 @@ class Desk:
 
 
 @asynccontextmanager
-async def _desk(folder: Path) -> AsyncIterator[Desk]:
+async def _project(folder: Path) -> AsyncIterator[Project]:
     (folder / "key").write_text("hush")
     async with FakeServer("quiet") as server, cluster_on(server, Kind.SERVICE, Kind.NODE) as cluster:
-        yield Desk(Changer(cluster, Journal(folder / "state/journal.jsonl")), server, folder)
+        yield Project(Changer(cluster, Journal(folder / "state/journal.jsonl")), server, folder)
 
 
-def _fates(prepared: Prepared) -> dict[str, DeployAction]:
-    return {one.name: one.action for one in prepared.plan.services}
+def _actions(prepared: Prepared) -> dict[str, DeployAction]:
+    return {item.name: item.action for item in prepared.plan.services}
 
 
-async def test_a_stack_is_deployed_changed_and_removed(tmp_path: Path) -> None:
-    async with _desk(tmp_path) as desk:
+async def test_deploy_change_and_remove_a_stack(tmp_path: Path) -> None:
+    async with _project(tmp_path) as project:
         # GIVEN a new stack; its plan writes nothing
-        first = await desk.planned(text=FILE)
-        assert _fates(first) == {"neu_cache": DeployAction.CREATED, "neu_web": DeployAction.CREATED}
-        assert not any(one["Spec"]["Name"].startswith("neu") for one in desk.server.world.services.values())
+        first = await project.planned(text=FILE)
+        assert _actions(first) == {"neu_cache": DeployAction.CREATED, "neu_web": DeployAction.CREATED}
+        assert not any(item["Spec"]["Name"].startswith("neu") for item in project.server.world.services.values())
         assert any("MODE is not set" in text for text in first.plan.all_warnings)
-        # WHEN it is deployed, THEN its secret is the one that was made, and no value of it is kept
-        await desk.done(first)
-        (secret,) = [one for one in desk.server.world.secrets.values() if one["Spec"]["Name"] == "neu_key"]
-        assert desk.spec("neu_web")["TaskTemplate"]["ContainerSpec"]["Secrets"][0]["SecretID"] == secret["ID"]
-        kept = "".join(path.read_text() for path in (tmp_path / "state").rglob("*") if path.is_file())
-        assert "neu" in kept
-        assert "hunter2" not in kept
+        # WHEN it is deployed THEN the service uses the new secret, and no secret value is stored
+        await project.done(first)
+        (secret,) = [item for item in project.server.world.secrets.values() if item["Spec"]["Name"] == "neu_key"]
+        assert project.spec("neu_web")["TaskTemplate"]["ContainerSpec"]["Secrets"][0]["SecretID"] == secret["ID"]
+        stored = "".join(path.read_text() for path in (tmp_path / "state").rglob("*") if path.is_file())
+        assert "neu" in stored
+        assert "hunter2" not in stored
         # WHEN the same is planned again, THEN nothing would be written
-        again = await desk.planned()
-        assert (again.changes, set(_fates(again).values())) == (False, {DeployAction.UNCHANGED})
-        # WHEN somebody scales by hand, and the file gets another image
-        await desk.done(await desk.planned(line="docker service scale neu_web=5"))
-        changed = await desk.planned(text=FILE.replace("nginx:1.27", "nginx:1.28"))
-        # THEN both are told, and which of them is lost
-        (web,) = [one for one in changed.plan.services if one.action is DeployAction.CHANGED]
-        assert {value.what: value.manually_changed for value in web.values} == {"image": False, "replicas": True}
+        again = await project.planned()
+        assert (again.changes, set(_actions(again).values())) == (False, {DeployAction.UNCHANGED})
+        # WHEN a service is scaled by hand, and the file gets another image
+        await project.done(await project.planned(line="docker service scale neu_web=5"))
+        changed = await project.planned(text=FILE.replace("nginx:1.27", "nginx:1.28"))
+        # THEN the plan shows both, and marks the manual change
+        (web,) = [item for item in changed.plan.services if item.action is DeployAction.CHANGED]
+        assert {value.label: value.manually_changed for value in web.values} == {"image": False, "replicas": True}
         assert "hunter2" not in str(changed.plan.lines)
         # WHEN it is deployed, THEN only that service is written
-        done = await desk.done(changed)
+        done = await project.done(changed)
         assert [step.path.partition("/update")[2][:9] for step in done.done] == ["?version="]
         # WHEN a service is no longer in the file, THEN it is removed only with --prune
         less = FILE.replace('  cache: {image: "valkey:8", networks: [front]}\n', "").replace("1.27", "1.28")
-        assert not (await desk.planned(text=less)).changes
-        assert _fates(await desk.planned("--prune"))["neu_cache"] is DeployAction.REMOVED
+        assert not (await project.planned(text=less)).changes
+        assert _actions(await project.planned("--prune"))["neu_cache"] is DeployAction.REMOVED
         # WHEN the stack is removed, THEN all of it goes
-        await desk.done(await desk.planned(line="docker stack rm neu"))
-        world = desk.server.world
+        await project.done(await project.planned(line="docker stack rm neu"))
+        world = project.server.world
         left = [*world.services.values(), *world.secrets.values()]
-        assert not [one for one in left if one["Spec"]["Name"].startswith("neu_")]
-        assert not [one for one in world.networks.values() if one["Name"].startswith("neu_")]
+        assert not [item for item in left if item["Spec"]["Name"].startswith("neu_")]
+        assert not [item for item in world.networks.values() if item["Name"].startswith("neu_")]
 
 
-async def test_a_file_that_is_wrong_changes_nothing(tmp_path: Path) -> None:
-    async with _desk(tmp_path) as desk:
-        before = len(desk.server.world.networks)
-        # GIVEN files that are wrong, some only where networks would be made already
-        for text, said, line in (
+async def test_invalid_compose_file_changes_nothing(tmp_path: Path) -> None:
+    async with _project(tmp_path) as project:
+        before = len(project.server.world.networks)
+        # GIVEN invalid files, some of which the CLI only rejects after creating networks
+        for text, hint, line in (
             (FILE.replace("image: nginx", "imge: nginx"), "did you mean image?", 3),
             (FILE.replace("secrets: [key]", "secrets: [nokey]"), "declare nokey", 6),
             (FILE.replace("./key", "./nofile"), "", 11),
-            ("services:\n\tweb: {}\n", "indent with blanks", 2),
-            ("services:\n  web:\n    image: [\n", "ends too early", 3),
+            ("services:\n\tweb: {}\n", "indent with spaces", 2),
+            ("services:\n  web:\n    image: [\n", "ends unexpectedly", 3),
         ):
-            found = await desk.plan(text=text)
-            # THEN the error names the line, and what would be right
-            assert not isinstance(found, Prepared)
-            assert found[0].file is not None, found
-            assert (found[0].file.line, said in found[0].instead) == (line, True), found
-        assert len(desk.server.world.networks) == before
+            errors = await project.plan(text=text)
+            # THEN the error names the line and suggests a fix
+            assert not isinstance(errors, Prepared)
+            assert errors[0].file is not None, errors
+            assert (errors[0].file.line, hint in errors[0].instead) == (line, True), errors
+        assert len(project.server.world.networks) == before
         # GIVEN a byte-order mark THEN that is fine
-        assert (await desk.planned(text=f"\ufeff{FILE}")).changes
-        # WHEN there is no docker CLI, THEN that is said, with how to get it
-        desk.environ["PATH"] = str(tmp_path)
-        (error,) = await desk.plan(text=FILE)  # type: ignore[misc]
+        assert (await project.planned(text=f"\ufeff{FILE}")).changes
+        # WHEN the docker CLI is missing THEN the error says how to install it
+        project.environ["PATH"] = str(tmp_path)
+        (error,) = await project.plan(text=FILE)  # type: ignore[misc]
         assert "docker CLI" in error.message
         assert "docker-ce-cli" in error.instead
 
 
-async def test_a_taken_port_is_refused_in_the_plan(tmp_path: Path) -> None:
-    async with _desk(tmp_path) as desk:
+async def test_port_in_use_is_refused_in_the_plan(tmp_path: Path) -> None:
+    async with _project(tmp_path) as project:
         # GIVEN a service that publishes 8080
-        await desk.done(await desk.planned(line="docker service create --name shop -p 8080:80 nginx"))
+        await project.done(await project.planned(line="docker service create --name shop -p 8080:80 nginx"))
         text = 'services:\n  web:\n    image: nginx\n    ports: ["8080:80"]\nnetworks: {front: {}}\n'
-        # WHEN a new service wants it too, THEN that is said before anything is made
-        (taken,) = await desk.plan(text=text)  # type: ignore[misc]
+        # WHEN a new service publishes it too THEN that is reported before anything is created
+        (taken,) = await project.plan(text=text)  # type: ignore[misc]
         assert (taken.message, taken.instead) == ("service web: 8080 is published by shop", "8081 is free")
         # WHEN its port is free, or the service that has it is pruned first, THEN it is deployed
-        await desk.done(await desk.planned(text=text.replace("8080", "8081")))
+        await project.done(await project.planned(text=text.replace("8080", "8081")))
         renamed = text.replace("8080", "8081").replace("web", "site")
-        assert not isinstance(await desk.plan(text=renamed), Prepared)
-        await desk.done(await desk.planned("--prune"))
+        assert not isinstance(await project.plan(text=renamed), Prepared)
+        await project.done(await project.planned("--prune"))
 
 
-async def test_a_deploy_that_stops_midway_says_what_was_done(tmp_path: Path) -> None:
-    async with _desk(tmp_path) as desk:
+async def test_partial_deploy_reports_completed_steps(tmp_path: Path) -> None:
+    async with _project(tmp_path) as project:
         # GIVEN a plan whose second service gets its name taken meanwhile
-        prepared = await desk.planned(text=FILE)
-        clash = await desk.planned(line="docker service create --name neu_web busybox")
-        await desk.done(clash)
-        # WHEN it is sent, THEN it stops there, and names what was done and the way on
-        outcome = await desk.changer.submit(prepared)
+        prepared = await project.planned(text=FILE)
+        clash = await project.planned(line="docker service create --name neu_web busybox")
+        await project.done(clash)
+        # WHEN it is sent THEN it stops there, listing the completed steps and how to continue
+        outcome = await project.changer.submit(prepared)
         assert outcome.state is OutcomeState.REFUSED
-        assert outcome.message.startswith("3 of 4 done (neu_front, neu_key and neu_cache); then: ")
+        assert outcome.message.startswith("3 of 4 done (neu_front, neu_key and neu_cache), then stopped: ")
         assert outcome.hint
         # and a new plan sees it before anything is sent
-        (taken,) = await desk.plan()  # type: ignore[misc]
-        assert taken.message == "service neu_web is there already, and not of this stack"
+        (taken,) = await project.plan()  # type: ignore[misc]
+        assert taken.message == "service neu_web already exists and is not part of this stack"
         # and the same file goes on from there, once the name is free
-        await desk.done(await desk.planned(line="docker service rm neu_web"))
-        assert _fates(await desk.planned()) == {"neu_cache": DeployAction.UNCHANGED, "neu_web": DeployAction.CREATED}
+        await project.done(await project.planned(line="docker service rm neu_web"))
+        assert _actions(await project.planned()) == {
+            "neu_cache": DeployAction.UNCHANGED,
+            "neu_web": DeployAction.CREATED,
+        }
 
 
-async def test_credentials_reach_a_service_that_does_not_run(tmp_path: Path) -> None:
-    async with _desk(tmp_path) as desk:
+async def test_registry_credentials_are_sent_to_a_failing_service(tmp_path: Path) -> None:
+    async with _project(tmp_path) as project:
         # GIVEN a service whose tasks fail, and one that lacks no task
-        desk.server.world.failing = [("registry.example/private", 1, "pull access denied")]
+        project.server.world.failing = [("registry.example/private", 1, "pull access denied")]
         text = "services:\n  private: {image: registry.example/private}\n"
         text += "  idle: {image: registry.example/idle, deploy: {replicas: 0}}\n"
-        await desk.done(await desk.planned("--resolve-image never", text))
-        # WHEN nobody has logged in, THEN there is nothing to write
-        desk.environ["DOCKER_CONFIG"] = str(tmp_path)
+        await project.done(await project.planned("--resolve-image never", text))
+        # WHEN there are no credentials THEN there is nothing to write
+        project.environ["DOCKER_CONFIG"] = str(tmp_path)
         options = "--resolve-image never --with-registry-auth"
-        assert not (await desk.planned(options)).changes
+        assert not (await project.planned(options)).changes
         # WHEN there are credentials, THEN the first service gets them, and the other one is named
         (tmp_path / "config.json").write_text(json.dumps({"auths": {"registry.example": {"auth": "dXNlcjpwYXNz"}}}))
-        prepared = await desk.planned(options)
+        prepared = await project.planned(options)
         (write,) = prepared.compiled.writes
-        assert (write.body, bool(write.headers["X-Registry-Auth"])) == (desk.spec("neu_private"), True)
-        assert any("credentials of neu_idle stay" in text for text in prepared.plan.all_warnings)
+        assert (write.body, bool(write.headers["X-Registry-Auth"])) == (project.spec("neu_private"), True)
+        assert any("credentials of neu_idle are not updated" in text for text in prepared.plan.all_warnings)
 
 
 @pytest.fixture
@@ -218,20 +221,20 @@ def _sockets(folder: Path) -> list[Path]:
     return [path for path in folder.glob("dnet-*") if not path.name.startswith("dnet-fake-")]
 
 
-async def test_the_socket_goes_with_the_plan(tmp_path: Path, folder: Path) -> None:
+async def test_cancelled_plan_ends_the_cli_and_removes_its_socket(tmp_path: Path, folder: Path) -> None:
     # GIVEN a docker CLI that never ends
     (tmp_path / "bin").mkdir()
     slow = tmp_path / "bin/docker"
     slow.write_text('#!/bin/sh\necho $$ > "$HOME/pid"\nexec sleep 600\n')
     slow.chmod(0o755)
-    async with _desk(tmp_path) as desk:
-        desk.environ |= {"PATH": f"{slow.parent}:{os.environ['PATH']}", "HOME": str(tmp_path)}
-        planning = asyncio.create_task(desk.plan(text=FILE))
+    async with _project(tmp_path) as project:
+        project.environ |= {"PATH": f"{slow.parent}:{os.environ['PATH']}", "HOME": str(tmp_path)}
+        planning = asyncio.create_task(project.plan(text=FILE))
         while not (tmp_path / "pid").exists() or not (tmp_path / "pid").read_text().strip():
             assert not planning.done(), planning.result()
             await asyncio.sleep(0.01)
-        (made,) = _sockets(folder)
-        assert made.stat().st_mode & 0o777 == 0o700
+        (socket_folder,) = _sockets(folder)
+        assert socket_folder.stat().st_mode & 0o777 == 0o700
         # WHEN the plan is given up
         planning.cancel()
         with pytest.raises(asyncio.CancelledError):
@@ -242,45 +245,45 @@ async def test_the_socket_goes_with_the_plan(tmp_path: Path, folder: Path) -> No
         assert _sockets(folder) == []
 
 
-async def test_a_written_file_changes_nothing(tmp_path: Path) -> None:
+async def test_deploying_an_exported_file_changes_nothing(tmp_path: Path) -> None:
     async with FakeServer("demo") as server, cluster_on(server, Kind.SERVICE, Kind.NODE) as cluster:
-        desk = Desk(Changer(cluster, Journal(None)), server, tmp_path)
+        project = Project(Changer(cluster, Journal(None)), server, tmp_path)
         for name in ("shop", "observe", "edge"):
             # WHEN a stack is written to a file
             written = await compose_file(Recorder(cluster.engine), name)
             written.write(tmp_path / f"{name}.yaml")
-            # THEN deploying that changes nothing but what was said to be left out
-            prepared = await desk.planned(line=f"docker stack deploy --resolve-image changed -c {name}.yaml {name}")
-            changed = [value.what for one in prepared.plan.services for value in one.values]
-            secrets = [text for text in written.lost if text.startswith("the content of secret ")]
+            # THEN deploying it changes only what was reported as omitted
+            prepared = await project.planned(line=f"docker stack deploy --resolve-image changed -c {name}.yaml {name}")
+            changed = [value.label for item in prepared.plan.services for value in item.values]
+            secrets = [text for text in written.not_exported if text.startswith("the content of secret ")]
             assert secrets or name == "edge"
-            assert (changed, tuple(text for text in written.lost if text not in secrets)) in (
+            assert (changed, tuple(text for text in written.not_exported if text not in secrets)) in (
                 ([], ()),
-                (["network edge_public"], ("that web is not called so on edge_public",)),
+                (["network edge_public"], ("the fact that web has no service-name alias on edge_public",)),
             )
 
 
-async def test_an_existing_network_and_volume_keep_their_settings(tmp_path: Path) -> None:
+async def test_existing_network_and_volume_keep_their_settings(tmp_path: Path) -> None:
     text = """services:
   db: {image: "valkey:8", networks: [back], volumes: ["data:/data"]}
 networks: {back: {internal: false}}
 volumes: {data: {driver_opts: {o: size=1m}}}
 """
-    async with _desk(tmp_path) as desk:
+    async with _project(tmp_path) as project:
         # GIVEN a stack and its volume, THEN the same file gives no warning
-        await desk.done(await desk.planned(line="docker volume create -o o=size=1m neu_data"))
-        await desk.done(await desk.planned(text=text))
-        same = (await desk.planned()).plan
-        assert (same.all_warnings, same.message) == ((), "neu is as the file says; nothing changes.")
+        await project.done(await project.planned(line="docker volume create -o o=size=1m neu_data"))
+        await project.done(await project.planned(text=text))
+        same = (await project.planned()).plan
+        assert (same.all_warnings, same.message) == ((), "neu already matches the file; nothing changes.")
         # WHEN the file changes both, THEN each deploy warns, also one that writes nothing
         text = text.replace("false", 'true, driver_opts: {encrypted: ""}').replace("1m", "9m")
         for writes in (1, 0):
-            prepared = await desk.planned(text=text)
+            prepared = await project.planned(text=text)
             network, volume, unknown = prepared.plan.warnings
             assert unknown.startswith("Unknown: manager-2")  # the other simulated nodes are not connected
             assert "it has internal false instead of true, no option encrypted." in network
             assert 'it has option o "size=1m" instead of "size=9m".' in volume
             assert len(prepared.compiled.writes) == writes
-            result = await desk.changer.follow(prepared, await desk.done(prepared), (), print)
+            result = await project.changer.follow(prepared, await project.done(prepared), (), print)
             assert "network neu_back and volume neu_data" in result.message
-            assert "as the file says" not in result.message + prepared.plan.message
+            assert "matches the file" not in result.message + prepared.plan.message

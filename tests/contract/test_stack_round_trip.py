@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.line import parse_line
 from backends.change.service.defaults import normalized
 from backends.change.spec import nested
@@ -44,9 +44,9 @@ class Stack:
         self._manager, self.name, self.folder = lab.manager, name, folder
         self.variables: dict[str, str] = {}
 
-    def docker(self, *words: str) -> str:
+    def docker(self, *args: str) -> str:
         environ = {"PATH": PATH, "DOCKER_HOST": f"unix://{self._manager.socket}", **self.variables}
-        result = subprocess.run(["docker", *words], env=environ, cwd=self.folder, capture_output=True, text=True)
+        result = subprocess.run(["docker", *args], env=environ, cwd=self.folder, capture_output=True, text=True)
         assert result.returncode == 0, result.stderr
         return result.stdout
 
@@ -151,7 +151,7 @@ async def test_a_generated_stack_round_trips(lab: Lab, stack: Stack, copy: Stack
     try:
         # GIVEN a stack that docker has deployed
         client = stack.docker("version", "--format", "{{.Client.Version}}")
-        generator = StackGenerator(seed, stack.name, modern=not newer("27.1", client))
+        generator = StackGenerator(seed, stack.name, modern=not requires_newer_api("27.1", client))
         (stack.folder / "generated.yaml").write_text(generator.text(services=6))
         stack.deploy("generated.yaml")
         original = stack.state()
@@ -160,7 +160,7 @@ async def test_a_generated_stack_round_trips(lab: Lab, stack: Stack, copy: Stack
         # WHEN a file is written from it, THEN nothing is left out, and that file changes nothing either
         written = await compose_file(Recorder(engine), stack.name)
         written.write(stack.folder / "written.yaml")
-        assert written.lost == ()
+        assert written.not_exported == ()
         assert await stack.planned_writes(engine, "written.yaml") == []
         # WHEN docker deploys it to an empty swarm, for a caller who has set the empty variables
         parts = [item.partition("=") for spec in original.values() for item in nested(spec, *ENV) or ()]

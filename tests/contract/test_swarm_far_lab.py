@@ -1,4 +1,4 @@
-"""A Swarm watched from a machine that is no part of it, its nodes reached in every way there is, or not."""
+"""A swarm seen from an outside machine; its nodes use every SSH access method, or are unreachable."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ pytestmark = pytest.mark.lab
 
 
 def settled(cluster: SwarmCluster) -> bool:
-    """Tells whether every node is known to be reached or not."""
+    """Returns whether the connection attempt to every node has finished."""
     s = cluster.snapshot
     others = s.nodes.keys() - {s.node_id}
     return bool(others) and all(i in s.links and s.links[i].state is not LinkState.CONNECTING for i in others)
 
 
-async def test_from_a_laptop_every_node_is_reached_in_its_way(far_lab: Lab) -> None:
+async def test_every_node_is_reached_from_a_laptop(far_lab: Lab) -> None:
     url = f"ssh://root@{far_lab.manager.address}"
     async with opened(far_lab, start=far_lab.nodes["laptop"], url=url, sudo=True) as (cluster, machines):
         await until(lambda: settled(cluster), "all nodes")
@@ -36,15 +36,15 @@ async def test_from_a_laptop_every_node_is_reached_in_its_way(far_lab: Lab) -> N
         assert s.node_id not in s.links
         addresses = [r.target.host for r in machines.pool.reports if not r.target.jump]
         assert addresses.count(far_lab.manager.address) == 1
-        # THEN the others are reached as they can be, and it is said how
-        ways = {name: machines.reach(id_of(s, name)) for name in ("worker1", "nostream", "sudoer")}
-        assert {name: reach.how for name, reach in ways.items() if reach} == {
+        # THEN each of the others reports its access method
+        reached = {name: machines.reach(id_of(s, name)) for name in ("worker1", "nostream", "sudoer")}
+        assert {name: reach.how for name, reach in reached.items() if reach} == {
             "worker1": "ssh",
             "nostream": "ssh, dial-stdio",
             "sudoer": "ssh, with sudo",
         }
-        await until(lambda: all(names_on(cluster, name) for name in (*ways, "manager1")), "containers of each")
-        # THEN those that cannot be say why
+        await until(lambda: all(names_on(cluster, name) for name in (*reached, "manager1")), "containers of each")
+        # THEN unreachable nodes report why
         changed = machines.reach(id_of(s, "changed"))
         assert changed is not None
         assert isinstance(changed.problem, HostKeyChanged)
@@ -53,7 +53,7 @@ async def test_from_a_laptop_every_node_is_reached_in_its_way(far_lab: Lab) -> N
         assert (dark.state, bool(dark.problem)) == (LinkState.UNREACHABLE, True)
 
 
-async def test_a_node_that_only_the_manager_reaches_is_reached_through_it(far_lab: Lab) -> None:
+async def test_hidden_node_is_reached_through_the_manager(far_lab: Lab) -> None:
     # GIVEN a laptop whose SSH configuration knows of no jump
     url = f"ssh://root@{far_lab.manager.address}"
     laptop = far_lab.nodes["laptop"]
@@ -64,13 +64,13 @@ async def test_a_node_that_only_the_manager_reaches_is_reached_through_it(far_la
         reach = machines.reach(id_of(cluster.snapshot, "inner"))
         assert reach is not None
         assert reach.link is not None
-        # THEN the way leads through the manager, whose connection is the one there is
+        # THEN it is reached through the existing connection to the manager
         assert reach.link.target.via == far_lab.manager.address
         await until(lambda: bool(names_on(cluster, "inner")), "its containers")
 
 
-async def test_a_machine_with_a_locked_key_says_what_is_missing(far_lab: Lab) -> None:
-    # GIVEN a laptop with a key that nobody can unlock, and no person to ask
+async def test_encrypted_key_error_mentions_the_passphrase(far_lab: Lab) -> None:
+    # GIVEN a laptop with an encrypted key, and no prompts
     laptop = far_lab.nodes["laptop"]
     key = "/root/.ssh/id_ed25519"
     laptop.run("ssh-keygen", "-q", "-p", "-P", "", "-N", "secret", "-f", key)
@@ -83,7 +83,7 @@ async def test_a_machine_with_a_locked_key_says_what_is_missing(far_lab: Lab) ->
         laptop.run("ssh-keygen", "-q", "-p", "-P", "secret", "-N", "", "-f", key)
 
 
-async def test_a_jump_host_that_only_the_manager_reaches_is_reached_through_it(far_lab: Lab, tmp_path: Path) -> None:
+async def test_hidden_jump_host_is_reached_through_the_manager(far_lab: Lab, tmp_path: Path) -> None:
     # GIVEN a laptop whose configuration reaches a worker by a jump host that lies behind the manager
     laptop, inner = far_lab.nodes["laptop"], far_lab.nodes["inner"].address
     home, worker = laptop.folder / "root/upper", far_lab.nodes["worker1"].address
@@ -95,6 +95,6 @@ async def test_a_jump_host_that_only_the_manager_reaches_is_reached_through_it(f
         reach = machines.reach(id_of(cluster.snapshot, "worker1"))
         assert reach is not None
         assert reach.link is not None
-        # THEN the way leads from the manager to the jump host to the worker
+        # THEN the route is manager, jump host, worker
         assert reach.link.target.via == f"{far_lab.manager.address}, {inner}"
         await until(lambda: bool(names_on(cluster, "worker1")), "its containers")

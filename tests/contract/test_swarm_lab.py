@@ -20,13 +20,13 @@ pytestmark = pytest.mark.lab
 
 
 async def until(condition: Callable[[], bool], what: str) -> float:
-    """Waits for a condition; returns how long that took, fails at a deadline far beyond any aim."""
-    began = time.monotonic()
+    """Waits for a condition and returns the elapsed seconds; fails after a generous timeout."""
+    start_time = time.monotonic()
     while not condition():
-        if time.monotonic() > began + 90:
-            pytest.fail(f"it never came to pass: {what}")
+        if time.monotonic() > start_time + 90:
+            pytest.fail(f"timed out waiting for {what}")
         await asyncio.sleep(0.02)
-    return time.monotonic() - began
+    return time.monotonic() - start_time
 
 
 def id_of(snapshot: Snapshot, name: str) -> str:
@@ -40,33 +40,33 @@ def live(cluster: SwarmCluster, *names: str) -> bool:
 
 
 def names_on(cluster: SwarmCluster, node: str) -> set[str]:
-    wanted = id_of(cluster.snapshot, node)
-    return {c.name for c in cluster.snapshot.containers.values() if c.node_id == wanted}
+    node_id = id_of(cluster.snapshot, node)
+    return {c.name for c in cluster.snapshot.containers.values() if c.node_id == node_id}
 
 
 @pytest.fixture
 async def cluster(lab: Lab) -> AsyncIterator[SwarmCluster]:
     """The three nodes, all reached."""
-    async with opened(lab) as (made, _):
-        await until(lambda: live(made, "worker1", "worker2"), "both workers")
-        await until(lambda: bool(names_on(made, "worker1") and names_on(made, "worker2")), "their containers")
-        yield made
+    async with opened(lab) as (swarm, _):
+        await until(lambda: live(swarm, "worker1", "worker2"), "both workers")
+        await until(lambda: bool(names_on(swarm, "worker1") and names_on(swarm, "worker2")), "their containers")
+        yield swarm
 
 
 @contextlib.asynccontextmanager
 async def lost(cluster: SwarmCluster, node: str) -> AsyncIterator[None]:
-    """Waits for a node to be noticed as lost; then looks that nothing else was."""
-    wanted = id_of(cluster.snapshot, node)
-    await until(lambda: cluster.snapshot.links[wanted].state is LinkState.STALE, f"{node} noticed as lost")
-    link = cluster.snapshot.links[wanted]
+    """Waits for a node to go stale and, on exit, for it to be live again."""
+    node_id = id_of(cluster.snapshot, node)
+    await until(lambda: cluster.snapshot.links[node_id].state is LinkState.STALE, f"{node} noticed as lost")
+    link = cluster.snapshot.links[node_id]
     assert link.problem
     assert link.fresh > 0
-    assert names_on(cluster, node), "what was known of it stays"
+    assert names_on(cluster, node), "its cached containers remain"
     yield
     await until(lambda: live(cluster, node), f"{node} back")
 
 
-async def test_a_cut_link_is_noticed_and_comes_back(lab: Lab, cluster: SwarmCluster) -> None:
+async def test_cut_link_is_detected_and_recovers(lab: Lab, cluster: SwarmCluster) -> None:
     # GIVEN a worker whose cable is pulled
     worker = lab.nodes["worker1"]
     await asyncio.to_thread(worker.cut_link)
@@ -81,13 +81,13 @@ async def test_a_cut_link_is_noticed_and_comes_back(lab: Lab, cluster: SwarmClus
             await asyncio.to_thread(worker.restore_link)
     finally:
         await asyncio.to_thread(worker.restore_link)
-    # THEN both ends of the gap are told as events of that node
-    told = [(e.source, e.action) for e in cluster.events.tail(500) if e.node_id == id_of(cluster.snapshot, "worker1")]
-    assert (EventSource.STREAM, "ended") in told
-    assert (EventSource.STREAM, "back") in told
+    # THEN the start and end of the gap are events of that node
+    events = [(e.source, e.action) for e in cluster.events.tail(500) if e.node_id == id_of(cluster.snapshot, "worker1")]
+    assert (EventSource.STREAM, "ended") in events
+    assert (EventSource.STREAM, "back") in events
 
 
-async def test_an_sshd_that_is_stopped_and_started(lab: Lab, cluster: SwarmCluster) -> None:
+async def test_node_recovers_after_sshd_restart(lab: Lab, cluster: SwarmCluster) -> None:
     worker = lab.nodes["worker1"]
     await asyncio.to_thread(worker.stop_sshd)
     try:
@@ -98,8 +98,8 @@ async def test_an_sshd_that_is_stopped_and_started(lab: Lab, cluster: SwarmClust
         await asyncio.to_thread(worker.start_sshd)
 
 
-async def test_an_engine_that_is_killed_while_its_machine_stays(lab: Lab, cluster: SwarmCluster) -> None:
-    # GIVEN an engine that ends: streams end in good order, the SSH connection stands
+async def test_node_recovers_after_engine_kill(lab: Lab, cluster: SwarmCluster) -> None:
+    # GIVEN a killed engine: its streams close cleanly, and the SSH connection stays up
     worker = lab.nodes["worker1"]
     await asyncio.to_thread(worker.kill_engine)
     async with lost(cluster, "worker1"):
@@ -111,36 +111,36 @@ async def test_an_engine_that_is_killed_while_its_machine_stays(lab: Lab, cluste
     await docker(lab, "worker1", "rm", "-f", id)
 
 
-async def test_a_container_of_a_worker_appears_with_its_node(lab: Lab, cluster: SwarmCluster) -> None:
+async def test_worker_container_appears_with_its_node(lab: Lab, cluster: SwarmCluster) -> None:
     # WHEN the worker's own docker CLI starts one
     id = (await docker(lab, "worker1", "run", "-d", "--name", "by-hand", "lab/box:1", "sleep", "99")).strip()
     try:
         await until(lambda: id in cluster.snapshot.containers, "the container")
         assert cluster.snapshot.containers[id].node_id == id_of(cluster.snapshot, "worker1")
         await until(lambda: any(e.id == id and e.action == "start" for e in cluster.events.tail(100)), "its event")
-        told = [e for e in cluster.events.tail(100) if e.id == id and e.action == "start"]
-        assert [e.node_id for e in told] == [id_of(cluster.snapshot, "worker1")]
+        events = [e for e in cluster.events.tail(100) if e.id == id and e.action == "start"]
+        assert [e.node_id for e in events] == [id_of(cluster.snapshot, "worker1")]
     finally:
         await docker(lab, "worker1", "rm", "-f", id)
 
 
-async def test_an_address_that_leads_to_another_node_is_refused(lab: Lab) -> None:
-    # GIVEN a mapping with a slip: worker1 leads to worker2
-    slip = {"worker1": NodeMapping(host=lab.nodes["worker2"].address)}
-    async with opened(lab, mappings=slip) as (cluster, _):
+async def test_address_of_another_node_is_refused(lab: Lab) -> None:
+    # GIVEN a wrong mapping: worker1 points to worker2
+    mappings = {"worker1": NodeMapping(host=lab.nodes["worker2"].address)}
+    async with opened(lab, mappings=mappings) as (cluster, _):
         await until(lambda: live(cluster, "worker2"), "worker2")
-        wanted = id_of(cluster.snapshot, "worker1")
+        node_id = id_of(cluster.snapshot, "worker1")
         gone = (LinkState.UNREACHABLE, LinkState.STALE)
         await until(
-            lambda: wanted in cluster.snapshot.links and cluster.snapshot.links[wanted].state in gone, "refusal"
+            lambda: node_id in cluster.snapshot.links and cluster.snapshot.links[node_id].state in gone, "refusal"
         )
-        # THEN it is said which node answers, and nothing of it stands under the wrong name
-        assert "the engine of worker2, not of worker1" in cluster.snapshot.links[wanted].problem
+        # THEN the error names the node that responded, and none of its data appears under the wrong name
+        assert "the engine of worker2, not of worker1" in cluster.snapshot.links[node_id].problem
         assert not names_on(cluster, "worker1")
-        # THEN nobody is led to the wrong machine
+        # THEN no command runs on the wrong machine
         with pytest.raises(BackendError, match="worker2"):
-            await cluster.run(wanted, "hostname")
+            await cluster.run(node_id, "hostname")
 
 
-async def docker(lab: Lab, node: str, *words: str) -> str:
-    return await asyncio.to_thread(lab.nodes[node].docker, *words)
+async def docker(lab: Lab, node: str, *args: str) -> str:
+    return await asyncio.to_thread(lab.nodes[node].docker, *args)

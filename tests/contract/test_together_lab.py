@@ -16,7 +16,7 @@ from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.shared import NodeAllocation, shared_network
 from backends.change.network.subnets import read
-from backends.change.plan_summary import Together
+from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Ending, Journal
@@ -34,20 +34,20 @@ pytestmark = pytest.mark.lab
 
 
 async def _planned(cluster: SwarmCluster, request: Request) -> AllOrNone:
-    assert isinstance(request, Together)
-    found = await prepare_together(Changer(cluster, Journal(None), "lab"), request, expected=())
-    assert isinstance(found, AllOrNone), found
-    assert not found.whole.plan.errors
-    return found
+    assert isinstance(request, AtomicSequence)
+    planned = await prepare_together(Changer(cluster, Journal(None), "lab"), request, expected=())
+    assert isinstance(planned, AllOrNone), planned
+    assert not planned.whole.plan.errors
+    return planned
 
 
-async def _made(cluster: SwarmCluster, planned: AllOrNone) -> ChangeResult:
+async def _execute(cluster: SwarmCluster, planned: AllOrNone) -> ChangeResult:
     return await planned.execute(lambda _: None, lambda _, goals: cluster.watch(interest_for(goals)))
 
 
 def _network(lab: Lab, node: str, name: str) -> dict[str, Any]:
-    found: dict[str, Any] = json.loads(lab.nodes[node].docker("network", "inspect", name))[0]
-    return found
+    network: dict[str, Any] = json.loads(lab.nodes[node].docker("network", "inspect", name))[0]
+    return network
 
 
 @pytest.fixture
@@ -71,27 +71,27 @@ async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AllOrNone]:
                 lab.nodes[node].docker("network", "rm", name)
 
 
-async def test_a_macvlan_is_made_over_two_nodes(lab: Lab, cluster: SwarmCluster, lan: AllOrNone) -> None:
-    assert (await _made(cluster, lan)).ending is Ending.DONE
-    # THEN each worker gives out its own part, and the swarm's network is made of these
+async def test_macvlan_is_created_on_two_nodes(lab: Lab, cluster: SwarmCluster, lan: AllOrNone) -> None:
+    assert (await _execute(cluster, lan)).ending is Ending.DONE
+    # THEN each worker has its own IP range, and the swarm network uses these configs
     ranges = [_network(lab, node, "lan-conf")["IPAM"]["Config"][0]["IPRange"] for node in ("worker1", "worker2")]
     assert ranges == [f"{lab.spec.subnet}128/28", f"{lab.spec.subnet}144/28"]
     assert _network(lab, "manager1", "lan")["ConfigFrom"] == {"Network": "lan-conf"}
 
 
-async def test_what_was_made_before_a_failure_is_undone(lab: Lab, cluster: SwarmCluster, lan: AllOrNone) -> None:
-    # GIVEN a network that another person has made after the plan was shown
+async def test_completed_steps_are_undone_after_a_failure(lab: Lab, cluster: SwarmCluster, lan: AllOrNone) -> None:
+    # GIVEN a network that another client created after the plan was shown
     lab.nodes["worker2"].docker("network", "create", "--config-only", "lan-conf")
-    end = await _made(cluster, lan)
-    # THEN it stays, the one before it is gone, and both are said
-    assert end.ending is Ending.REFUSED
-    assert "network lan-conf on worker2: " in end.message
-    assert end.message.endswith("Undone: network lan-conf on worker1.")
+    result = await _execute(cluster, lan)
+    # THEN it stays, the one created before it is removed, and both are reported
+    assert result.ending is Ending.REFUSED
+    assert "network lan-conf on worker2: " in result.message
+    assert result.message.endswith("Undone: network lan-conf on worker1.")
     assert "lan-conf" not in lab.nodes["worker1"].docker("network", "ls")
     assert "lan-conf" in lab.nodes["worker2"].docker("network", "ls")
 
 
-async def test_a_new_ingress_network_has_the_ports_back(lab: Lab, cluster: SwarmCluster) -> None:
+async def test_replacing_ingress_restores_published_ports(lab: Lab, cluster: SwarmCluster) -> None:
     manager = lab.manager
     manager.docker("service", "update", "-d", "--replicas=0", "web")  # its tasks take long to stop
     more = ("--stop-grace-period=1s", "--update-monitor=1s", "--publish=18080:80", "--name=on-mesh")
@@ -104,9 +104,9 @@ async def test_a_new_ingress_network_has_the_ports_back(lab: Lab, cluster: Swarm
         mtu = "com.docker.network.driver.mtu"
         request = parse_line(f"docker network create -d overlay --ingress --subnet {subnet} -o {mtu}=1400 ingress")
         assert isinstance(request, Request)
-        # WHEN it is replaced THEN it is another one with the MTU asked for, and the services publish as before
-        end = await _made(cluster, await _planned(cluster, replace_ingress(request, cluster.snapshot)))
-        assert end.ending is Ending.DONE, end.message
+        # WHEN it is replaced THEN the new network has the requested MTU, and the services publish as before
+        result = await _execute(cluster, await _planned(cluster, replace_ingress(request, cluster.snapshot)))
+        assert result.ending is Ending.DONE, result.message
         new = _network(lab, "manager1", "ingress")
         assert new["Id"] != old["Id"]
         assert new["Options"][mtu] == "1400"

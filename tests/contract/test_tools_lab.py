@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.lab import lab as labs
-from tests.lab.engine_api import PATIENCE, wait_for
+from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
@@ -32,25 +32,25 @@ def lab() -> Iterator[Lab]:
         create = ("service", "create", "-q", "-d", "--no-resolve-image", "--name=bare", "--mode=global")
         started.manager.docker(*create, "--network=back", DISTROLESS)
         for node in started.nodes.values():
-            wait_for(lambda node=node: node.docker("ps", "-q").strip(), "a container on each node", PATIENCE)
+            wait_for(lambda node=node: node.docker("ps", "-q").strip(), "a container on each node", TIMEOUT)
         yield started
     finally:
         started.down()
 
 
-def _command(lab: Lab, node: str, *words: str) -> list[str]:
-    line = [sys.executable, "-m", "tui.cli", "exec", "--tools", "--node", node, *words]
+def _command(lab: Lab, node: str, *args: str) -> list[str]:
+    line = [sys.executable, "-m", "tui.cli", "exec", "--tools", "--node", node, *args]
     return lab.manager.enter(line, cwd=ROOT)
 
 
-def _left(lab: Lab) -> str:
+def _leftovers(lab: Lab) -> str:
     """What helpers have left on the worker: containers and images."""
     worker = lab.nodes["worker1"]
     label = "label=dnet-tui.helper"
     return worker.docker("ps", "-aq", "--filter", label) + worker.docker("images", "-q", "--filter", label)
 
 
-def test_the_nodes_programs_run_in_the_network_of_a_container_without_any(lab: Lab) -> None:
+def test_host_tools_run_in_a_distroless_container_network(lab: Lab) -> None:
     # WHEN programs of two nodes are run in the networks of their containers
     script = "ip -br a; getent hosts tasks.bare; exit 7"
     running = {
@@ -68,23 +68,23 @@ def test_the_nodes_programs_run_in_the_network_of_a_container_without_any(lab: L
         assert f"{lab.nodes[node].docker('inspect', '-f', format, id).strip()}/" in out
         assert out.count("tasks.bare") == 2
     # THEN nothing of it is left
-    assert _left(lab) == ""
+    assert _leftovers(lab) == ""
 
 
-def test_huge_files_of_a_container_are_cut(lab: Lab) -> None:
+def test_huge_container_files_are_truncated(lab: Lab) -> None:
     grow = "dd if=/dev/null of=/etc/hosts bs=1M seek=400; exec httpd -f"
     lab.manager.docker("run", "-d", "--name=huge", "-m=16m", BOX, "sh", "-c", grow)
     try:
         size = ("exec", "huge", "stat", "-c%s", "/etc/hosts")
-        wait_for(lambda: int(lab.manager.docker(*size)) > 1 << 20, "the sparse file", PATIENCE)
+        wait_for(lambda: int(lab.manager.docker(*size)) > 1 << 20, "the sparse file", TIMEOUT)
         command = _command(lab, "manager1", "huge", "--", "stat", "-c%s", "/etc/hosts")
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60)
-        assert done.stdout == "dnet-tui: only the first 1024 KiB of /etc/hosts are used\n1048576\n"
+        result = subprocess.run(command, capture_output=True, text=True, timeout=60)
+        assert result.stdout == "dnet-tui: only the first 1024 KiB of /etc/hosts are used\n1048576\n"
     finally:
         lab.manager.docker("rm", "-f", "huge")
 
 
-def test_a_helper_ends_with_a_killed_dnet_tui(lab: Lab) -> None:
+def test_helper_exits_when_dnet_tui_is_killed(lab: Lab) -> None:
     worker = lab.nodes["worker1"]
     line = _command(lab, "worker1", "--allow-helper", "-i", "bare", "--", "sh", "-c", "echo ready; exec sleep 600")
     running = subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -99,4 +99,4 @@ def test_a_helper_ends_with_a_killed_dnet_tui(lab: Lab) -> None:
         running.kill()
         running.communicate()
     # THEN the containers have gone
-    wait_for(lambda: not worker.docker("ps", "-aq", "--filter", "label=dnet-tui.helper"), "no helper", PATIENCE)
+    wait_for(lambda: not worker.docker("ps", "-aq", "--filter", "label=dnet-tui.helper"), "no helper", TIMEOUT)

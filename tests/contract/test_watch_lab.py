@@ -29,7 +29,7 @@ CASES = {
 }
 
 
-async def test_a_rollback_that_swarm_leaves_open_ends(lab: Lab, cluster: SwarmCluster) -> None:
+async def test_rollback_that_swarm_never_completes_still_ends(lab: Lab, cluster: SwarmCluster) -> None:
     changer, docker = Changer(cluster, Journal(None), "lab"), lab.manager.docker
     goals: list[Goal] = []
 

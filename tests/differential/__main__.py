@@ -40,7 +40,7 @@ async def main(count, seed):
                 for label, texts in (("FINDING", trial.findings[known[0] :]), ("REFUSED", trial.refused[known[1] :])):
                     print(*(f"{label} {text}\n" for text in texts), end="", flush=True)
     print(", ".join(f"{verb} {times}" for verb, times in sorted(trial.sent.items())))
-    print(f"{trial.endless} commands met a loop of rejections, and were not compared")
+    print(f"{trial.endless} commands caused a rejection loop and were not compared")
     print(f"{trial.sent.total()} commands, {len(trial.refused)} refused by the engine, {len(trial.findings)} findings")
     return bool(trial.findings)
 

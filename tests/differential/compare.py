@@ -25,7 +25,7 @@ class Fact(NamedTuple):
 
 
 def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
-    """All that happened unpredicted and, if the command was ``complete``, all that was predicted in vain."""
+    """Returns unpredicted changes and, if the command was ``complete``, predictions that did not come true."""
     observed = list(_observed(before, after))
     predicted = [(fact, effect) for effect in effects for fact in _promised(effect, before)]
     problems = [f"not predicted: {fact}" for fact in observed if not any(_covers(p, fact) for p, _ in predicted)]
@@ -233,11 +233,11 @@ def _new_tasks(effects, before, after, complete):
     # So many successors of a service may stay pending, whichever they are.
     doubtful = Counter(effect["owner"] for effect in effects if effect["action"] == "evict" and not effect["certain"])
     started = Counter(after.service_of(task) for task in new)
-    least, most = Counter(), Counter()
+    minimum, maximum = Counter(), Counter()
     for effect in effects:
         if effect["kind"] == "task" and effect["action"] in _NEW_TASK:
-            least[effect["owner"]] += effect["count"] * (effect["certain"] and complete)
-            most[effect["owner"]] += effect["count"]
+            minimum[effect["owner"]] += effect["count"] * (effect["certain"] and complete)
+            maximum[effect["owner"]] += effect["count"]
             if effect["action"] in ("move", "evict") and effect["certain"] and complete:
                 for task in (task for task in new if _slot(task) == _slot(before.tasks[effect["id"]])):
                     if is_rejected(task) and effect["owner"] in rejecting:
@@ -247,10 +247,10 @@ def _new_tasks(effects, before, after, complete):
                         doubtful[effect["owner"]] -= 1
                     elif host == effect["node"] or bool(host) != (effect["action"] == "move"):
                         yield f"{effect['action']} {effect['name']}: the new task is on {host or 'no node'}"
-    for service in {*started, *least} - {""}:
-        most[service] += again[service] if service in rejecting else 0
-        if not least[service] <= started[service] <= most[service] and not most[""]:
-            yield f"{started[service]} new tasks of {service}, predicted {least[service]} to {most[service]}"
+    for service in {*started, *minimum} - {""}:
+        maximum[service] += again[service] if service in rejecting else 0
+        if not minimum[service] <= started[service] <= maximum[service] and not maximum[""]:
+            yield f"{started[service]} new tasks of {service}, predicted {minimum[service]} to {maximum[service]}"
 
 
 def _named_volumes(task):
@@ -299,4 +299,4 @@ def _risk(effects, observed, before):
     never_ran = {id for id, task in before.tasks.items() if id in renewed and task["Status"]["State"] == "pending"}
     stopped = (f for f in observed if f.action in ("end", "stop", "restart", "pause") and f.name not in never_ran)
     if any(stopped) and not risks - {"none"}:
-        yield "something stopped without a question"
+        yield "something stopped without confirmation"

@@ -93,8 +93,10 @@ def is_rejected(task):
 
 
 def at_rest(lab: Lab, rejected):
-    """The swarm's tasks if it is working on none, else ``None``: a cheap look before a whole inventory.
-    ``rejected`` collects the service of each rejected task, since these soon leave the history."""
+    """Returns the swarm's tasks if all have settled, else ``None``: a cheap check before a full inventory.
+
+    ``rejected`` collects the service of each rejected task, since these soon leave the history.
+    """
     tasks = lab.manager.api("GET", "/tasks")
     rejected |= {task["ID"]: task["ServiceID"] for task in tasks if is_rejected(task)}
     down = {node["ID"] for node in lab.manager.api("GET", "/nodes") if node["Status"]["State"] == "down"}

@@ -7,26 +7,26 @@ from tests.differential.inventory import TASK_LABEL, Inventory
 
 
 @pytest.mark.parametrize(("desired", "busy"), [("ready", True), ("running", True), ("shutdown", False)])
-def test_a_rejected_task_is_unsettled_until_the_swarm_has_handled_it(desired, busy):
+def test_rejected_task_is_unsettled_until_handled(desired, busy):
     task = {"ServiceID": "s", "DesiredState": desired, "Status": {"State": "rejected"}}
     assert bool(Inventory(tasks={"t": task}).unsettled()) is busy
 
 
 @pytest.mark.parametrize(("warned", "new", "loops"), [({"web"}, 15, ["s"]), ({"web"}, 1, []), (set(), 15, [])])
-def test_a_loop_needs_a_warning_and_repeated_new_rejections(warned, new, loops):
+def test_loop_needs_a_warning_and_repeated_rejections(warned, new, loops):
     before, after = Inventory(tasks=dict.fromkeys(range(20))), Inventory(services={"s": {"Spec": {"Name": "web"}}})
     assert rejection_loops(warned, before, after, dict.fromkeys(range(20 + new), "s")) == loops
 
 
 @pytest.mark.parametrize(("arguments", "busy"), [(["true"], True), ([], False)])
-def test_a_one_shot_task_is_unsettled_while_it_runs(arguments, busy):
+def test_running_one_shot_task_is_unsettled(arguments, busy):
     spec = {"ContainerSpec": {"Args": arguments}}
     task = {"ServiceID": "s", "DesiredState": "running", "Status": {"State": "running"}, "Spec": spec}
     assert bool(Inventory(tasks={"t": task}).unsettled()) is busy
 
 
 @pytest.mark.parametrize(("condition", "lost"), [("on-failure", True), ("none", True), ("any", False)])
-def test_a_new_task_releases_the_volume_of_a_completed_one_only_if_that_held_its_slot(condition, lost):
+def test_completed_task_loses_its_volume_only_if_it_held_its_slot(condition, lost):
     # With the condition "any" it stopped on a paused node, and its volume was released then.
     spec = {"RestartPolicy": {"Condition": condition}}
     old = {"ID": "old", "ServiceID": "s", "NodeID": "n", "CreatedAt": "1", "DesiredState": "shutdown", "Spec": spec}

@@ -56,7 +56,7 @@ async def test_every_verb(trial, tmp_path):
     await _moves(trial, tmp_path)
     await _data_stays_behind(trial)
     await _marked_nodes(trial)
-    await _no_room(trial)
+    await _no_capacity(trial)
     await _overcommitted(trial, tmp_path)
     await _in_use(trial, tmp_path)
     await _objects(trial, tmp_path)
@@ -71,7 +71,7 @@ async def _anonymous_volumes(trial):
     await trial.run("worker1", f"create --name a1 -v /scratch -v named:/named {BOX}")
     await trial.run("worker2", f"run -d --rm --name a2 {DATABASE}")
     await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name db --replicas 3 {DATABASE}")
-    # WHEN they go THEN the plan names each volume, asks as for a loss, and promises no data back
+    # WHEN they are removed THEN the plan names each volume, requires confirmation, and its undo promises no data
     for node, line, count in (
         ("worker1", "rm -v a1", 1),
         ("worker2", "stop -t 0 a2", 1),
@@ -83,7 +83,7 @@ async def _anonymous_volumes(trial):
         volumes = [volume for volume in lost_volumes(plan.effects) if volume.certain]
         assert [len(volume.name) for volume in volumes] == [64] * count, line
         assert plan.verdict is ConfirmationLevel.CONFIRM, line
-        assert plan.undo.request is None or "does not come back" in plan.undo.note, line
+        assert plan.undo.request is None or "is not restored" in plan.undo.note, line
     assert (await trial.run("", "service rm db")).verdict is ConfirmationLevel.CONFIRM
     # GIVEN a task that waits for its restart delay, with a container that it does not report
     trial.lab.manager.api("POST", "/services/create", _WAITING)
@@ -135,7 +135,7 @@ async def _moves(trial, folder):
     await trial.run("", "node update --availability active worker1")
     stopped = await deploy("worker1", 0)
     assert stopped.verdict is ConfirmationLevel.CONFIRM
-    assert "No task of mv_web is left" in stopped.message
+    assert "No tasks of mv_web remain" in stopped.message
     await trial.run("", "stack rm mv")
 
 
@@ -175,11 +175,11 @@ async def _marked_nodes(trial):
     batch = await prepare_all(Changer(trial.cluster, Journal(None), "lab"), drains, expected=())
     assert [part.plan.verdict for _, part in batch.parts] == [ConfirmationLevel.ASK] * 2
     assert batch.whole.plan.verdict is ConfirmationLevel.CONFIRM
-    assert "there is room for 1 of 2 tasks" in batch.whole.plan.cautions[0]
+    assert "there is capacity for 1 of 2 tasks" in batch.whole.plan.cautions[0]
     await trial.run("", "service rm pair")
 
 
-async def _no_room(trial):
+async def _no_capacity(trial):
     # GIVEN a service on one node with a host port and a volume
     options = "--constraint node.hostname==worker1 -p mode=host,published=8099,target=80 --mount src=rows,dst=/db"
     await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name pinned {options} {BOX}")
@@ -187,7 +187,7 @@ async def _no_room(trial):
     for options, verdict, text in (
         ("--mount-add src=rosw,dst=/db", ConfirmationLevel.CONFIRM, "pinned no longer mounts rows"),
         ("--force --update-order start-first", ConfirmationLevel.ASK, "port 8099 taken by pinned"),
-        (f"{TOO_MUCH} --update-order stop-first", ConfirmationLevel.CONFIRM, "No node fits"),
+        (f"{TOO_MUCH} --update-order stop-first", ConfirmationLevel.CONFIRM, "No node can run"),
     ):
         plan = await trial.run("", f"service update -d {options} pinned")
         assert plan.verdict is verdict, options
@@ -201,7 +201,7 @@ async def _no_room(trial):
     options = "--publish-rm mode=host,target=80 --update-order stop-first --replicas 2"
     await trial.run("", f"service update -d {options} pinned")
     plan = await trial.run("", f"service update -d {commands.half()} --update-order start-first pinned")
-    assert "there is room for 1 of 2 tasks" in " ".join(warnings(plan.effects))
+    assert "there is capacity for 1 of 2 tasks" in " ".join(warnings(plan.effects))
     await trial.run("", "service rm pinned")
     # WHEN a node that missed an update of a global service is activated THEN the plan names the lost volume
     await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} --name agent --mode global {DATABASE}")

@@ -1,4 +1,4 @@
-"""``docs/architecture.md`` tells of what is there, and tables that belong together have the same rows."""
+"""``docs/architecture.md`` matches the code, and related tables have the same keys."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def named() -> set[str]:
     return {name for name in re.findall(r"`([\w*/<>.]+\.py)`", TEXT) if "<" not in name}
 
 
-def test_modules_that_are_named_are_there() -> None:
+def test_named_modules_exist() -> None:
     # GIVEN all modules of both packages, by their paths
     paths = [str(path.relative_to(ROOT)) for folder in ("backends", "tui") for path in (ROOT / folder).rglob("*.py")]
     # WHEN names in the document are looked for
@@ -27,9 +27,9 @@ def test_modules_that_are_named_are_there() -> None:
     assert lacking == []
 
 
-def test_every_module_of_the_change_core_is_told_of() -> None:
-    # GIVEN the table of the change core
-    part = TEXT[TEXT.index("## The change core") : TEXT.index("## Where a new thing goes")]
+def test_every_change_module_is_documented() -> None:
+    # GIVEN the table of the change package
+    part = TEXT[TEXT.index("## The change package") : TEXT.index("## Adding a feature")]
     patterns = re.findall(r"`([\w*]+\.py)`", part)
     # WHEN its modules are looked for in it
     beside = {"__init__.py"}
@@ -39,7 +39,7 @@ def test_every_module_of_the_change_core_is_told_of() -> None:
     assert lacking == []
 
 
-def test_every_phase_of_a_rollout_has_a_look() -> None:
+def test_every_rollout_phase_has_a_style() -> None:
     # GIVEN phases of rollouts and steps of replicas THEN each has its symbol and colour
     assert set(PHASES) == set(Phase)
     assert set(STEPS) == set(ReplicaStep)

@@ -15,7 +15,7 @@ from tui.actions.keys.modes import MODES
 from tui.actions.registry import ACTIONS
 from tui.forms.draw import about_rows, field_rows
 from tui.forms.fields import all_fields, arguments
-from tui.forms.registry import BY_WORDS, FORMS, form, sent_as
+from tui.forms.registry import BY_SUBCOMMAND, FORMS, form, sent_as
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.page import Page
 from tui.screens.registry import PAGES
@@ -35,7 +35,7 @@ OWN = {
 
 
 @pytest.mark.parametrize("name", list(FORMS))
-def test_what_a_form_says_of_a_field_has_that_field(name: str) -> None:
+def test_form_messages_refer_to_existing_fields(name: str) -> None:
     # GIVEN a form
     spec = form(name)
     assert spec.id == name
@@ -66,11 +66,11 @@ def test_every_flag_is_drawn_and_explained(name: str) -> None:
                 assert field.flag.help in told
 
 
-def test_lines_find_their_forms() -> None:
+def test_command_lines_map_to_forms() -> None:
     # GIVEN the docker commands that have a form
     # THEN each changes something, and its form is there and sends a line with these words
-    assert set(BY_WORDS.values()) <= set(FORMS)
-    for line, name in BY_WORDS.items():
+    assert set(BY_SUBCOMMAND.values()) <= set(FORMS)
+    for line, name in BY_SUBCOMMAND.items():
         verb = verb_named(*line)
         assert verb is not None
         assert sent_as(form(name)) == verb.short_name
@@ -85,7 +85,7 @@ def _page(name: str) -> type[Page]:
 
 
 @pytest.mark.parametrize("name", list(PAGES))
-def test_keys_are_actions_but_where_one_types(name: str) -> None:
+def test_keys_are_actions_except_in_text_inputs(name: str) -> None:
     # GIVEN a page WHEN it is asked whether it takes keys for itself
     takes: Any = _page(name).consume_key
     # THEN it does not: its keys are actions, which help, the keymap file and docs/keys.md know
@@ -93,7 +93,7 @@ def test_keys_are_actions_but_where_one_types(name: str) -> None:
 
 
 @pytest.mark.parametrize("module", [module for modules in OWN.values() for module in modules])
-def test_no_page_names_a_key_by_itself(module: str) -> None:
+def test_no_page_hard_codes_a_key(module: str) -> None:
     # GIVEN what takes keys before all others WHEN its source is searched
     source = getsource(import_module(module))
     # THEN no key stands in it but the one that always leads out: they are declared with their actions
@@ -102,7 +102,7 @@ def test_no_page_names_a_key_by_itself(module: str) -> None:
 
 
 @pytest.mark.parametrize("name", list(OWN))
-def test_what_is_declared_for_a_page_is_done_there(name: str) -> None:
+def test_declared_page_actions_have_handlers(name: str) -> None:
     # GIVEN the actions that a page takes before all others
     declared = {action.id for action in ACTIONS if action.mode and name in action.views}
     # WHEN what does them is searched, with what a form does by itself

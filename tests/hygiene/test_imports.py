@@ -24,21 +24,21 @@ def modules_after(code: str) -> set[str]:
     return set(done.stdout.splitlines()[-1].split())
 
 
-def test_help_reads_no_interface() -> None:
+def test_help_imports_no_ui() -> None:
     # WHEN help was printed
     loaded = modules_after("from tui.cli import main\nassert main(['--help']) == 0")
     # THEN neither Textual nor anything else of weight was read
     assert loaded & (HEAVY | INTERFACE | {"msgspec", "asyncio", "argparse", "dataclasses"}) == {"tui"}
 
 
-def test_the_skeleton_reads_the_standard_library_only() -> None:
+def test_skeleton_imports_only_the_standard_library() -> None:
     # WHEN the skeleton frame can be drawn
     loaded = modules_after("import tui.start.skeleton, tui.cli")
     # THEN nothing of weight was read: it must stand within milliseconds
     assert loaded & (HEAVY | {"textual", "rich", "msgspec", "asyncio", "dataclasses", "typing", "re", "json"}) <= {"re"}
 
 
-def test_before_the_first_frame_nothing_heavy_is_read() -> None:
+def test_no_heavy_import_before_the_first_frame() -> None:
     # WHEN the app with its start view has been made
     loaded = modules_after(
         "from tui.cli import parse\n"
@@ -52,7 +52,7 @@ def test_before_the_first_frame_nothing_heavy_is_read() -> None:
     assert loaded & HEAVY == set()
 
 
-def test_what_changes_things_is_read_when_it_is_first_needed() -> None:
+def test_change_modules_are_imported_lazily() -> None:
     # WHEN the app has been made, with all its actions, pages of lists and the command line
     script = (
         "import sys\n"
@@ -70,7 +70,7 @@ def test_what_changes_things_is_read_when_it_is_first_needed() -> None:
     assert ast.literal_eval(done.stdout.splitlines()[-1]) == []
 
 
-def test_the_change_core_reads_no_engine_library() -> None:
+def test_change_package_imports_no_engine_library() -> None:
     # WHEN changes, forms and rollouts have been read, as the first ``:`` of a session does
     loaded = modules_after("import backends.change.run.changer, backends.rollouts.rollout, tui.forms.validation")
     # THEN the engine library and SSH are not: planning stays pure, and opening a form quick
@@ -78,7 +78,7 @@ def test_the_change_core_reads_no_engine_library() -> None:
 
 
 @pytest.mark.parametrize("module", ["backends", "backends.cluster", "backends.engine.client", "backends.fake"])
-def test_backends_know_no_interface(module: str) -> None:
+def test_backends_import_no_ui(module: str) -> None:
     # WHEN the library is read, THEN no part of an interface is
     assert modules_after(f"import {module}") & INTERFACE == set()
 
@@ -122,7 +122,7 @@ asyncio.run(main())
 """
 
 
-def test_the_first_list_stands_before_the_sdk_is_read() -> None:
+def test_first_list_appears_before_the_sdk_is_imported() -> None:
     # WHEN the program has shown its first list of a running engine
     script = _FIRST_LIST.format(heavy=sorted(HEAVY))
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=300)

@@ -83,7 +83,7 @@ def sources() -> Iterator[tuple[str, str]]:
         ('f"docker service update removes the port {port}."', False),
     ],
 )
-def test_the_rule_tells_commands_from_sentences(source: str, refused: bool) -> None:
+def test_rule_distinguishes_commands_from_messages(source: str, refused: bool) -> None:
     assert bool(list(unquoted(source))) is refused
 
 
@@ -93,7 +93,7 @@ def test_no_value_is_put_into_a_command_unquoted() -> None:
     assert [f"{name}:{line}" for name, source in checked for line in unquoted(source)] == []
 
 
-def test_there_is_one_way_to_quote() -> None:
+def test_only_one_quoting_function_is_used() -> None:
     # Use quoting.join or quoting.quote: shlex leaves control characters as they are.
     own = re.compile(r"\bshlex\.(?:join|quote)\b[(,]|from shlex import")
     assert [name for name, source in sources() if own.search(source) and name not in OWN_QUOTING] == []

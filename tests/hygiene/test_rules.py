@@ -17,7 +17,7 @@ def python_files(*folders: str) -> list[Path]:
     return [path for folder in folders for path in sorted((ROOT / folder).rglob("*.py"))]
 
 
-def test_no_markup_is_ever_made() -> None:
+def test_text_is_never_parsed_as_markup() -> None:
     # GIVEN the ways in which Textual and Rich turn text into markup
     forbidden = re.compile(r"from_markup|render_markup|Text\.from_ansi|markup=True|(?<!re\.)\bescape\(")
     # WHEN our sources are searched
@@ -31,7 +31,7 @@ def test_no_markup_is_ever_made() -> None:
     assert hits == []
 
 
-def test_nothing_of_a_builder_machine_is_in_the_repo() -> None:
+def test_repo_has_no_build_machine_paths() -> None:
     # GIVEN all text that git tracks
     tracked = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, check=False).stdout
     names = [name for name in tracked.decode().split("\0") if name]

@@ -50,7 +50,7 @@ def _parser() -> argparse.ArgumentParser:
         command.add_argument("--no-swarm", action="store_true", help="plain engines, not joined")
         command.add_argument("--plain", type=int, metavar="N", help="N such engines, on machines one, two, ...")
         command.add_argument("--seed", action="store_true", help="with the images hshar/webapp and hshar/mysql:5.5")
-        command.add_argument("--nat", action="store_true", help="virtual addresses and published ports carry traffic")
+        command.add_argument("--nat", action="store_true", help="virtual IPs and published ports carry traffic")
         command.add_argument("--no-sample", action="store_true", help="no services")
     commands.add_parser("status", help="show what runs")
     down = commands.add_parser("down", help="take it down, whatever is left of it")

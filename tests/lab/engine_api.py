@@ -13,8 +13,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-#: Seconds that anything may take on a busy machine.
-PATIENCE = 90.0
+#: Default timeout in seconds, generous for busy machines.
+TIMEOUT = 90.0
 
 
 class EngineError(Exception):
@@ -39,7 +39,7 @@ def request(
     body: object = None,
     *,
     upload: Path | None = None,
-    timeout: float = PATIENCE,
+    timeout: float = TIMEOUT,
 ) -> Any:
     """Sends a request to an engine's socket; returns the answer, decoded where it is JSON."""
     connection = _UnixConnection(path, timeout)

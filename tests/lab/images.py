@@ -54,7 +54,7 @@ class Layer:
     folders: dict[str, int] = field(default_factory=dict)
 
     def copy(self, source: str | Path, target: str = "") -> None:
-        """Take a file of this machine, at the same path unless told."""
+        """Adds a file of this machine, by default at the same path."""
         path = Path(source)
         name = (target or str(path)).lstrip("/")
         self.files[name] = (0o755 if os.access(path, os.X_OK) else 0o644, path.read_bytes())

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from tests.lab import cgroups, engine_api, engines, images, node_files, processes, requirements, sample, seed_images
 from tests.lab import state as states
-from tests.lab.engine_api import PATIENCE
+from tests.lab.engine_api import TIMEOUT
 from tests.lab.node import LabNode
 from tests.lab.spec import ANCHOR_VARIABLE, HOME_VARIABLE, REPOSITORY, LabSpec, base_folder
 from tests.lab.state import Process, State
@@ -57,7 +57,7 @@ class Lab:
         """The nodes that have an engine."""
         return [node for node in self.nodes.values() if node.spec.engine]
 
-    def wait_ready(self, timeout: float = PATIENCE) -> None:
+    def wait_ready(self, timeout: float = TIMEOUT) -> None:
         """Wait until all members of the swarm are ready and the sample runs."""
         if not self.spec.swarm:
             _at_once(lambda node: node.wait_engine(timeout), self.engines)
@@ -85,7 +85,7 @@ class Lab:
         """Set back what a test may have left changed: nodes take tasks, the sample runs as it was made."""
         if not self.spec.swarm:
             return
-        engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", PATIENCE)
+        engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", TIMEOUT)
         nodes: Any = self.manager.api("GET", "/nodes")
         for node in nodes:
             if node["Spec"]["Availability"] != "active":

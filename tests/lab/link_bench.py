@@ -28,7 +28,7 @@ from tests.lab.slow_link import FAR, slow_link
 from tests.lab.spec import LabSpec
 
 #: Options of ssh, and variables of the program.
-_WAYS = {
+_METHODS = {
     "plain SSH": ((), ()),
     "`ssh -C`": (("-C",), ()),
     "the backlog is not known, as under `sudo`": ((), ("SSH_TTY=",)),
@@ -45,9 +45,9 @@ _ACCESS_LOG = (
 
 
 @contextlib.contextmanager
-def _logged_in(lab: Lab, way: str, words: Sequence[str], size: tuple[int, int]) -> Iterator[TerminalProgram]:
+def _logged_in(lab: Lab, method: str, words: Sequence[str], size: tuple[int, int]) -> Iterator[TerminalProgram]:
     """Runs the program on the manager; ``words`` are its variables and its command line."""
-    options, variables = _WAYS[way]
+    options, variables = _METHODS[method]
     alias = f"HostKeyAlias={lab.manager.name}"
     ssh = ["ssh", "-t", "-o", "BatchMode=yes", "-o", alias, *options, FAR, shlex.join(["env", *variables, *words])]
     with TerminalProgram(lab.nodes["worker1"].enter(ssh), columns=size[0], rows=size[1]) as app:
@@ -85,9 +85,9 @@ def _held(app: TerminalProgram) -> float:
     return _shown(app, b"G", " stack-19")
 
 
-def _lists(lab: Lab, engine: BenchEngine, way: str, size: tuple[int, int]) -> dict[str, str]:
+def _lists(lab: Lab, engine: BenchEngine, method: str, size: tuple[int, int]) -> dict[str, str]:
     words, environment = DNET.command(engine, "containers")
-    with _logged_in(lab, way, [*(f"{name}={value}" for name, value in environment.items()), *words], size) as app:
+    with _logged_in(lab, method, [*(f"{name}={value}" for name, value in environment.items()), *words], size) as app:
         _shown(app, b"", "? help")
         seconds = {"`G` after `j` was held for 3 s": statistics.median(_held(app) for _ in range(3))}
         seconds["another list"], _ = _effect(app, b"3", "REPLICAS")
@@ -97,7 +97,7 @@ def _lists(lab: Lab, engine: BenchEngine, way: str, size: tuple[int, int]) -> di
         for key in (b"\x15", b"\x1b"):  # ctrl+u leaves no draft
             app.send(key)
             app.rest(1.0)
-        return {f"{what}, {way}": f"{took:.2f} s" for what, took in seconds.items()}
+        return {f"{what}, {method}": f"{took:.2f} s" for what, took in seconds.items()}
 
 
 def _log(lab: Lab, size: tuple[int, int]) -> dict[str, str]:
@@ -123,8 +123,8 @@ def main() -> None:
     spec = LabSpec(parser.parse_args().name, sample=False)
     with labs.borrowed(spec) as lab, BenchEngine(1000) as engine, slow_link(lab.nodes["worker1"], lab.manager):
         print("| | 80x24 | 160x48 | 200x60 |\n|--|--|--|--|")
-        for way in _WAYS:
-            _print(partial(_lists, lab, engine, way))
+        for method in _METHODS:
+            _print(partial(_lists, lab, engine, method))
         lab.manager.docker("run", "--detach", "--name", "access-log", "lab/box:1", "sh", "-c", _ACCESS_LOG)
         try:
             _print(partial(_log, lab))

@@ -1,10 +1,10 @@
-"""NAT in the place of IPVS, so that virtual addresses and published ports carry traffic.
+"""NAT in the place of IPVS, so that virtual IPs and published ports carry traffic.
 
-Most kernels that a lab runs on have no IPVS: a service's virtual address then
+Most kernels that a lab runs on have no IPVS: a service's virtual IP then
 leads nowhere, and a port that is published on the ingress network is not even
 open. The engine and all that its API says are as ever. This makes rules of
 what the API says, once a second, with other means: in each container
-``virtual address -> the address of a task``, on each node ``published port ->
+``virtual IP -> the address of a task``, on each node ``published port ->
 the node's ingress sandbox -> a task``.
 
 Run as ``python -m tests.lab.nat CONFIG`` by a lab whose spec says ``nat``; it
@@ -49,7 +49,7 @@ class Wanted:
     """Addresses and ports that should be reachable, by the API."""
 
     virtual: dict[str, tuple[str, ...]] = field(default_factory=dict)
-    """Addresses of the running tasks by virtual address."""
+    """Addresses of the running tasks by virtual IP."""
     published: list[Published] = field(default_factory=list)
 
 

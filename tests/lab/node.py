@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.lab import engine_api, engines
-from tests.lab.engine_api import PATIENCE
+from tests.lab.engine_api import TIMEOUT
 from tests.lab.spec import LabSpec, NodeSpec
 
 _NAMESPACE_OPTIONS = ("-m", "-u", "-n", "-p", "-i")
@@ -101,15 +101,15 @@ class LabNode:
         inside = ["env", "-C", str(cwd), *unset, *assignments, *argv]
         return ["nsenter", "-t", str(self.pid), *_NAMESPACE_OPTIONS, "--", *inside]
 
-    def run(self, *argv: str, timeout: float = PATIENCE, stdin: str = "") -> str:
+    def run(self, *argv: str, timeout: float = TIMEOUT, stdin: str = "") -> str:
         """Run a command inside and return what it wrote."""
         return _run(self.enter(argv), timeout, stdin)
 
-    def docker(self, *args: str, timeout: float = PATIENCE, stdin: str = "") -> str:
+    def docker(self, *args: str, timeout: float = TIMEOUT, stdin: str = "") -> str:
         """Run the docker CLI against this node's engine."""
         return _run(["docker", "-H", f"unix://{self.socket}", *args], timeout, stdin)
 
-    def api(self, method: str, url: str, body: object = None, timeout: float = PATIENCE) -> object:
+    def api(self, method: str, url: str, body: object = None, timeout: float = TIMEOUT) -> object:
         """Sends a request to this node's engine."""
         return engine_api.request(self.socket, method, url, body, timeout=timeout)
 
@@ -138,7 +138,7 @@ class LabNode:
             commands.append(self._engine_command())
         self._shell("\n".join(commands))
 
-    def start_engine(self, timeout: float = PATIENCE) -> None:
+    def start_engine(self, timeout: float = TIMEOUT) -> None:
         """Start the engine and wait until it answers."""
         self._shell(self._engine_command())
         self.wait_engine(timeout)
@@ -147,7 +147,7 @@ class LabNode:
         """IDs of the running containers of a service. Not by name: ``db`` may be part of any task's ID."""
         return self.docker("ps", "-q", "--filter", f"label=com.docker.swarm.service.name={service}").split()
 
-    def wait_engine(self, timeout: float = PATIENCE) -> None:
+    def wait_engine(self, timeout: float = TIMEOUT) -> None:
         """Wait until the engine answers."""
         try:
             engine_api.wait_for(
@@ -188,7 +188,7 @@ class LabNode:
         """End the engine in good order, as at ``systemctl stop docker``."""
         self._signal_engine(signal.SIGTERM)
 
-    def restart_engine(self, timeout: float = PATIENCE) -> None:
+    def restart_engine(self, timeout: float = TIMEOUT) -> None:
         """End the engine in good order and start it again."""
         self.shut_engine()
         self.start_engine(timeout)

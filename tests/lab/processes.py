@@ -51,7 +51,7 @@ def anchored_labs() -> set[str]:
 def namespaces(pids: Iterable[int]) -> set[str]:
     """The namespaces that these anchors made: whatever their starter lived in as well is the machine's, not theirs.
 
-    Not told from our own or those of process 1, which may be others, or unreadable: a lab that ends whoever is in
+    Not derived from our own or those of process 1, which may be others, or unreadable: a lab that ends whoever is in
     the machine's own namespaces ends the machine.
     """
     homes = {pid: words for pid, _, words in _marked()}

@@ -1,7 +1,7 @@
 """From the key ``x`` to a shell's prompt, beside ``docker exec -it``: ``python -m tests.lab.shell_bench [--name LAB]``.
 
-dnet-tui runs on the manager of a lab. The docker CLI runs on the container's own node, so without SSH, and is told
-which shell there is; its time counts from enter. The two take turns.
+dnet-tui runs on the manager of a lab. The docker CLI runs on the container's own node, so without SSH, and is given
+the shell to run; its time counts from enter. The two take turns.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def _measure(lab: Lab, node: LabNode, shell: str) -> list[float]:
     first: list[float] = []
     later: list[float] = []
     ours = lab.manager.enter([sys.executable, "-m", "tui.cli", "--view", "containers"], cwd=Path(__file__).parents[2])
-    theirs = node.enter(["sh", "-c", f"while read line; do docker exec -it {_NAME} {shell}; echo ended; done"])
+    theirs = node.enter(["sh", "-c", f"while read line; do docker exec -it {_NAME} {shell}; echo exited; done"])
     for _ in range(RUNS):
         with TerminalProgram(ours) as app, TerminalProgram(theirs) as cli:
             app.when(lambda data: _NAME in screen(data))
@@ -73,7 +73,7 @@ def _to_prompt(program: TerminalProgram, key: bytes) -> float:
     if shown is None:
         raise RuntimeError(f"no prompt came after {program.since(offset)[-2000:]!r}")
     program.send(b"exit\r")
-    program.when(lambda data: b"ended" in data, offset=offset, timeout=2)
+    program.when(lambda data: b"exited" in data, offset=offset, timeout=2)
     time.sleep(PAUSE)
     return shown - pressed
 

@@ -36,7 +36,9 @@ def slow_link(near: LabNode, far: LabNode) -> Iterator[None]:
     """Joins two nodes; ``near`` reaches ``far`` at ``FAR``."""
     ended = threading.Event()
     with _device(near, NEAR, FAR) as one, _device(far, FAR, NEAR) as other:
-        threads = [threading.Thread(target=_carry, args=(*way, ended)) for way in ((one, other), (other, one))]
+        threads = [
+            threading.Thread(target=_carry, args=(*direction, ended)) for direction in ((one, other), (other, one))
+        ]
         for thread in threads:
             thread.start()
         try:

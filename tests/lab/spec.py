@@ -83,7 +83,7 @@ class LabSpec:
     """A whole lab, before it exists.
 
     ``seed`` adds the images of ``seed_images.py``; ``nat`` lets virtual
-    addresses and published ports carry traffic (``nat.py``).
+    IPs and published ports carry traffic (``nat.py``).
     """
 
     name: str = "lab"

@@ -19,12 +19,11 @@ import sys
 import tempfile
 import time
 from collections.abc import AsyncIterator, Callable
-from pathlib import Path
 
 from backends.api import ExecRequest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.files.tree import CopyProgress, packer
+from backends.files.tree import CopyProgress, pack, scan
 from backends.ssh import dial
 from backends.ssh.engine_access import EngineAccessFinder
 from backends.ssh.pool import SshPool
@@ -145,12 +144,13 @@ async def _copies(lab: Lab, engine: SdkEngine, container: str, rounds: int) -> N
     """Copies a file into the container, beside ``docker cp`` over the same SSH."""
     with tempfile.NamedTemporaryFile(prefix="copied-") as source:
         await asyncio.to_thread(subprocess.run, ["sh", "-c", f"head -c {COPIED} /dev/urandom > {source.name}"])
-        give, shares = packer(Path(source.name), CopyProgress()), []
+        (item,) = scan(source.name, CopyProgress())
+        item.header.name, shares = "copied", []
         before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         plain = lab.manager.enter(["docker", "-H", f"ssh://root@{NODE}", "cp", source.name, f"{container}:/tmp/copied"])
         for _ in range(rounds):
             began = time.monotonic()
-            await engine.write_files(container, "/tmp", lambda out: give(out, "copied"))
+            await engine.write_files(container, "/tmp", lambda out: pack(out, [(item.header, item)], CopyProgress()))
             between = time.monotonic()
             await asyncio.to_thread(subprocess.run, plain, capture_output=True, check=True)
             ours, theirs = between - began, time.monotonic() - between

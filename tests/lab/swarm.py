@@ -62,7 +62,7 @@ async def opened(
         SshConfig(home=home, file=home / ".ssh/config", program=""), mappings=mappings, environ={}
     )
     spec = EndpointSpec(url or f"unix://{node.socket}", origin="the test")
-    transport: Transport = made.first_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
+    transport: Transport = made.primary_transport(spec) if spec.scheme == "ssh" else transport_for(spec)
     cluster = SwarmCluster(engine_for(transport), machines=lambda: made, engine_for=engine_for, interest=interest)
     with on_machine(node):
         cluster.watch(interest)

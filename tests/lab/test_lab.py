@@ -14,7 +14,7 @@ import pytest
 
 from tests.lab import images, processes
 from tests.lab import lab as labs
-from tests.lab.engine_api import PATIENCE, EngineError, wait_for
+from tests.lab.engine_api import TIMEOUT, EngineError, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError
@@ -72,7 +72,7 @@ def test_the_nodes_run_an_old_and_a_current_engine(lab: Lab) -> None:
             warnings.warn(f"the lab's current engine is the fallback, {version}", stacklevel=1)
 
 
-def test_the_images_hold_what_they_should(lab: Lab) -> None:
+def test_images_have_the_expected_content(lab: Lab) -> None:
     run = ("run", "--rm", "--entrypoint")
     assert "GNU nano" in lab.manager.docker(*run, "nano", images.FULL, "--version")
     assert lab.manager.docker(*run, "cat", images.BOX_NEXT, "/www/index.html") == "lab box 2\n"
@@ -80,24 +80,24 @@ def test_the_images_hold_what_they_should(lab: Lab) -> None:
         lab.manager.docker(*run, "sh", images.DISTROLESS, "-c", "true")
 
 
-def test_inside_a_node_it_looks_like_a_machine_of_its_own(lab: Lab) -> None:
+def test_node_looks_like_a_separate_machine(lab: Lab) -> None:
     script = 'hostname; docker info -f "{{.Name}}"; test -x "$0" && echo python; pwd'
     output = lab.nodes["worker2"].run("sh", "-c", script, sys.executable)
     assert output.split() == ["worker2", "worker2", "python", "/root"]
     assert lab.manager.run(*SSH, "worker1", "hostname") == "worker1\n"
 
 
-def test_a_killed_engine_makes_its_node_down_and_starting_it_ready_again(lab: Lab) -> None:
+def test_node_goes_down_and_recovers_with_its_engine(lab: Lab) -> None:
     worker = lab.nodes["worker2"]
     worker.kill_engine()
     try:
-        wait_for(lambda: worker.name not in lab.ready_nodes(), "the node down", PATIENCE)
+        wait_for(lambda: worker.name not in lab.ready_nodes(), "the node down", TIMEOUT)
     finally:
         worker.start_engine()
     lab.wait_ready()
 
 
-def test_a_cut_link_and_a_frozen_engine_come_back(lab: Lab) -> None:
+def test_cut_link_and_frozen_engine_recover(lab: Lab) -> None:
     worker = lab.nodes["worker1"]
     ping = ("ping", "-c2", "-W2", worker.address)
     probe = ("docker", "run", "--rm", "--network=host", images.BOX, *ping)
@@ -117,7 +117,7 @@ def test_a_cut_link_and_a_frozen_engine_come_back(lab: Lab) -> None:
     lab.wait_ready()
 
 
-def test_what_a_test_leaves_changed_is_set_back(lab: Lab) -> None:
+def test_faults_left_by_a_test_are_reset(lab: Lab) -> None:
     lab.manager.docker("service", "scale", "-d", "web=1", "db=2")
     lab.manager.docker("node", "update", "--availability", "drain", "worker2")
     lab.settle()
@@ -125,14 +125,14 @@ def test_what_a_test_leaves_changed_is_set_back(lab: Lab) -> None:
     assert "Drain" not in lab.manager.docker("node", "ls", "--format", "{{.Availability}}")
 
 
-def test_two_machines_in_no_swarm_log_in_on_each_other(plain_lab: Lab) -> None:
+def test_standalone_machines_can_ssh_to_each_other(plain_lab: Lab) -> None:
     assert list(plain_lab.nodes) == ["one", "two"]
     state = "docker info -f '{{.Name}} {{.Swarm.LocalNodeState}}'"
     assert plain_lab.manager.run(*SSH, "two", state) == "two inactive\n"
     assert plain_lab.nodes["two"].run(*SSH, plain_lab.manager.address, state) == "one inactive\n"
 
 
-def test_plain_engines_come_up_and_nothing_is_left_of_them(spare_name: str) -> None:
+def test_standalone_lab_starts_and_leaves_nothing_behind(spare_name: str) -> None:
     nodes = (
         NodeSpec("one", role="manager"),
         NodeSpec(
@@ -157,29 +157,29 @@ def test_plain_engines_come_up_and_nothing_is_left_of_them(spare_name: str) -> N
         lab.manager.run(*SSH, "-W", "localhost:22", "two")
     spaces = processes.namespaces(node.pid for node in lab.nodes.values())
     with subprocess.Popen(lab.manager.enter(["sleep", "1000"])) as visitor:
-        wait_for(lambda: visitor.pid in processes.inhabitants(spaces), "the visitor inside", PATIENCE)
+        wait_for(lambda: visitor.pid in processes.inhabitants(spaces), "the visitor inside", TIMEOUT)
         inhabitants = {pid: processes.start_time(pid) for pid in processes.inhabitants(spaces)}
         lab.down()
-        visitor.wait(PATIENCE)
+        visitor.wait(TIMEOUT)
     assert labs.leftovers(spare_name) == []
     assert not [pid for pid, start in inhabitants.items() if start and processes.is_alive(pid, start)]
 
 
-def test_a_lab_ends_when_whoever_started_it_is_killed(spare_name: str) -> None:
+def test_lab_ends_when_its_owner_is_killed(spare_name: str) -> None:
     command = [sys.executable, "-m", "tests.lab", "--name", spare_name, "run", "--no-swarm"]
     with subprocess.Popen([*command, "sleep", "1000"], cwd=REPOSITORY) as owner:
-        wait_for(lambda: labs.attach(spare_name) is not None, "the lab running", PATIENCE)
+        wait_for(lambda: labs.attach(spare_name) is not None, "the lab running", TIMEOUT)
         owner.send_signal(signal.SIGKILL)
-    wait_for(lambda: labs.leftovers(spare_name) == [], "nothing left of the lab", PATIENCE)
+    wait_for(lambda: labs.leftovers(spare_name) == [], "nothing left of the lab", TIMEOUT)
     assert not Path("/run/netns", spare_name).exists()
 
 
-def test_the_namespaces_of_the_machine_are_never_those_of_a_lab() -> None:
+def test_host_namespaces_are_never_attributed_to_a_lab() -> None:
     # GIVEN an anchor that has made a namespace, of a lab that was started from where other processes live
     home = {ANCHOR_VARIABLE: "machine-own", HOME_VARIABLE: processes.home()}
     with subprocess.Popen(["unshare", "-n", "sleep", "1000"], env={**os.environ, **home}) as anchor:
         try:
-            wait_for(lambda: bool(processes.namespaces([anchor.pid])), "its own network", PATIENCE)
+            wait_for(lambda: bool(processes.namespaces([anchor.pid])), "its own network", TIMEOUT)
             # THEN it is found, and only what it made counts, whatever can be read of process 1
             assert processes.anchors("machine-own") == [anchor.pid]
             made = processes.namespaces([anchor.pid])
@@ -192,14 +192,14 @@ def test_the_namespaces_of_the_machine_are_never_those_of_a_lab() -> None:
         processes.inhabitants(set(processes.home().split(",")))
 
 
-def test_a_lab_that_was_started_elsewhere_is_left_alone() -> None:
+def test_lab_started_elsewhere_is_untouched() -> None:
     # GIVEN an anchor whose lab's folder is not seen from here: it was started with other mounts
     words = processes.home().replace("mnt:[", "mnt:[9")
     elsewhere = {ANCHOR_VARIABLE: "seen-elsewhere", HOME_VARIABLE: words}
     with subprocess.Popen(["sleep", "1000"], env={**os.environ, **elsewhere}) as anchor:
         try:
             marked = Path(f"/proc/{anchor.pid}/environ")
-            wait_for(lambda: b"seen-elsewhere" in marked.read_bytes(), "its mark", PATIENCE)
+            wait_for(lambda: b"seen-elsewhere" in marked.read_bytes(), "its mark", TIMEOUT)
             # THEN it is none of ours, and looks abandoned to nobody
             assert "seen-elsewhere" not in processes.anchored_labs()
             assert processes.anchors("seen-elsewhere") == []
@@ -207,7 +207,7 @@ def test_a_lab_that_was_started_elsewhere_is_left_alone() -> None:
             anchor.kill()
 
 
-def test_the_resolver_knows_no_names() -> None:
+def test_resolver_resolves_no_names() -> None:
     question = b"\x07example\x03com\x00\x00\x01\x00\x01"
     query = b"\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00" + question
     assert no_such_name(query) == b"\x12\x34\x81\x83\x00\x01\x00\x00\x00\x00\x00\x00" + question

@@ -1,4 +1,4 @@
-"""Virtual addresses and published ports carry traffic where a lab is told so."""
+"""Virtual IPs and published ports carry traffic in a lab with ``nat=True``."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from tests.lab import lab as labs
 from tests.lab import nat
-from tests.lab.engine_api import PATIENCE, wait_for
+from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, BOX_NEXT
 from tests.lab.lab import Lab
@@ -38,7 +38,7 @@ def task(number: int, state: str = "running") -> object:
     }
 
 
-def test_what_runs_gets_a_share_of_each_address() -> None:
+def test_nat_rules_balance_over_running_tasks() -> None:
     # GIVEN a service with two running tasks, and one that is starting
     plan = nat.wanted([SERVICE], [task(7), task(8), task(9, "starting")], "ingress")
     # THEN its address leads to both that run, each as often as the other
@@ -55,7 +55,7 @@ def test_what_runs_gets_a_share_of_each_address() -> None:
 
 
 @pytest.fixture
-def carrying() -> Iterator[Lab]:
+def nat_lab() -> Iterator[Lab]:
     """Two nodes of a swarm."""
     require_lab()
     nodes = (NodeSpec("manager1", role="manager"), NodeSpec("worker1"))
@@ -67,28 +67,28 @@ def carrying() -> Iterator[Lab]:
 
 
 @pytest.mark.lab
-def test_an_address_and_a_port_lead_to_the_tasks(carrying: Lab) -> None:
+def test_virtual_ip_and_published_port_reach_the_tasks(nat_lab: Lab) -> None:
     # GIVEN a service on each node, on one network, one of them published
-    manager = carrying.manager
+    manager = nat_lab.manager
     manager.docker("network", "create", "-d", "overlay", "both")
     create = ("service", "create", "-q", "--no-resolve-image", "--network=both", "--constraint")
     manager.docker(*create, "node.role==worker", "--name=web", "-p", "8080:80", BOX)
     manager.docker(*create, "node.role==manager", "--name=asker", BOX_NEXT)
 
-    def answers(*command: str) -> Callable[[], bool]:
-        def look() -> bool:
+    def responds(*command: str) -> Callable[[], bool]:
+        def check() -> bool:
             try:
                 return "lab box 1" in manager.run(*command)
             except CommandError:
                 return False
 
-        return look
+        return check
 
-    # THEN a container reaches the other by its name, which is the virtual address
+    # THEN a container reaches the other by its name, which is the virtual IP
     asker = manager.docker("ps", "-q", "--filter", "name=asker").strip()
-    ask = ("docker", "exec", asker, "sh", "-c", "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc web 80")
-    wait_for(answers(*ask), "an answer at the virtual address", PATIENCE)
+    request = ("docker", "exec", asker, "sh", "-c", "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc web 80")
+    wait_for(responds(*request), "a response from the virtual IP", TIMEOUT)
     # THEN the port answers on the node that has no task as well
     fetch = "import urllib.request as u; print(u.urlopen('http://{}:8080/', timeout=5).read().decode())"
-    for node in carrying.nodes.values():
-        wait_for(answers("python3", "-c", fetch.format(node.address)), f"an answer of {node.name}", PATIENCE)
+    for node in nat_lab.nodes.values():
+        wait_for(responds("python3", "-c", fetch.format(node.address)), f"a response from {node.name}", TIMEOUT)

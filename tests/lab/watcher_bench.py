@@ -1,8 +1,8 @@
 """What it costs a node to be watched: ``python -m tests.lab.watcher_bench [--containers 100]`` (root).
 
 First an engine with containers that do a little each second: CPU time of dnet-tui's program there, then of the engine
-while ``docker stats`` and lazydocker are told the same. Then the program alone beside 100 and 1,000 processes in groups
-and networks of their own, which open a connection each second: figures only, and with traffic.
+while ``docker stats`` and lazydocker do the same. Then the program alone beside 100 and 1,000 processes in groups
+and networks of their own, which open a connection each second: metrics only, and with traffic.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def main() -> int:
             assert crowd.stdin is not None
             assert crowd.stdout is not None
             crowd.stdout.readline()
-            for what, wanted in (("figures", WatchRequest(load=1)), ("with traffic", WatchRequest(load=1, traffic=5))):
+            for what, wanted in (("metrics", WatchRequest(load=1)), ("with traffic", WatchRequest(load=1, traffic=5))):
                 cost, every, size = watch(["sh", "-c"], wanted)
                 took = f"{cost:.2f} % of a core, a round in {every:.1f} s, {size:.1f} kB/s"
                 print(f"{count} processes, {what}: {took}", flush=True)

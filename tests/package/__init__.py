@@ -1,1 +1,1 @@
-"""What ``make dist`` has built, tried on bare Debian roots and in the lab: ``make test-dist``."""
+"""Tests of the ``make dist`` artifacts on minimal Debian roots and in the lab: ``make test-dist``."""

@@ -1,4 +1,4 @@
-"""The files of ``make dist``, minimal Debian roots, and the image that is made of both."""
+"""The ``make dist`` artifacts, minimal Debian roots, and the image built from both."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.cli import VERSION
 
 DIST = REPOSITORY / "dist"
 NAME = f"dnet-tui-{VERSION}-linux-{platform.machine()}"
-#: Read now: each test has a HOME of its own.
+#: Read at import time, because each test has its own HOME.
 _CACHE = Path(
     os.environ.get("DNET_BUILD_CACHE")
     or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "dnet-tui-build")
@@ -21,7 +21,7 @@ _CACHE = Path(
 
 
 def debian(suite: str, *packages: str) -> Path:
-    """Returns a tar of a minimal Debian with some more packages; it is made once."""
+    """Returns a cached tarball of a minimal Debian with extra packages."""
     archive = _CACHE / f"{'+'.join((suite, *packages))}.tar"
     if not archive.exists():
         root = archive.with_suffix(".root")
@@ -37,7 +37,7 @@ def debian(suite: str, *packages: str) -> Path:
 
 
 def build_image(node: LabNode) -> None:
-    """Builds ``dnet-tui`` on a node, which has no registry: the base has the recipe's packages."""
+    """Builds the ``dnet-tui`` image on a node. The lab has no registry, so the base image includes the packages."""
     packages = (DIST / "Dockerfile").read_text().split('packages="')[1].partition('"')[0]
     base = debian("trixie", *packages.split())
     node.docker("import", str(base), "lab/debian:13")

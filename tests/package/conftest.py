@@ -18,7 +18,7 @@ from tests.package.built import DIST, NAME
 @pytest.fixture(scope="session", autouse=True)
 def _built() -> None:
     if not (DIST / f"{NAME}.tar.gz").exists():
-        pytest.skip("make dist builds what is tried here")
+        pytest.skip("run make dist first")
     require_lab()
 
 

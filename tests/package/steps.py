@@ -1,4 +1,4 @@
-"""Steps that all forms of the program are taken through."""
+"""Steps shared by the tests of all packages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The image, built on the lab's manager from a base that is made here."""
+"""The container image, built on the lab's manager from a locally built base image."""
 
 from __future__ import annotations
 
@@ -29,42 +29,42 @@ def _image(swarm: Lab) -> None:
     swarm.manager.run("sh", "-c", f"cat >{SCRIPT} && chmod 755 {SCRIPT}", stdin=script)
 
 
-def as_ops(lab: Lab, *words: str) -> list[str]:
+def as_ops(lab: Lab, *args: str) -> list[str]:
     user = ["setpriv", "--reuid", "ops", "--regid", "ops", "--init-groups"]
-    return lab.manager.enter([*user, *words], cwd="/home/ops", environment={"HOME": "/home/ops", "USER": "ops"})
+    return lab.manager.enter([*user, *args], cwd="/home/ops", environment={"HOME": "/home/ops", "USER": "ops"})
 
 
-def said(words: Sequence[str]) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(words, capture_output=True, text=True, timeout=120, stdin=subprocess.DEVNULL)
+def run(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(argv, capture_output=True, text=True, timeout=120, stdin=subprocess.DEVNULL)
 
 
-def test_a_shell_in_a_container_on_another_node(swarm: Lab) -> None:
+def test_shell_in_a_container_on_another_node(swarm: Lab) -> None:
     with Tmux(as_ops(swarm, SCRIPT, "-v", "containers")) as app:
         shell_on_a_worker(app, swarm)
         app.keys("C-q")
         assert app.ended() == 0
-    # THEN what it wrote is the user's
+    # THEN the files that it wrote belong to the user
     assert swarm.manager.run("find", "/home/ops/.local", "!", "-user", "ops") == ""
 
 
-def test_this_machine_is_the_host(swarm: Lab) -> None:
+def test_local_node_commands_run_on_the_host(swarm: Lab) -> None:
     facts = (
         "id; readlink /proc/self/ns/mnt /proc/self/ns/net; grep CapEff /proc/self/status; echo [$DNET_TUI_CONTAINER]"
     )
-    wanted = said(as_ops(swarm, "sh", "-c", facts)).stdout
+    expected = run(as_ops(swarm, "sh", "-c", facts)).stdout
     # WHEN a command runs on the manager, THEN it is as if the user had typed it there
-    done = said(as_ops(swarm, SCRIPT, "exec", "--nodes", "--node", "manager1", "--json", "--", facts))
-    assert json.loads(done.stdout)["stdout"] == wanted
+    done = run(as_ops(swarm, SCRIPT, "exec", "--nodes", "--node", "manager1", "--json", "--", facts))
+    assert json.loads(done.stdout)["stdout"] == expected
     # AND so is the login shell
     with Tmux(as_ops(swarm, SCRIPT, "-v", "nodes")) as app:
         app.until(lambda _: "manager1" in app.listed(), "the nodes")
         app.answer("s")
         app.wait("ops@manager1")
         app.type("readlink /proc/self/ns/mnt\n")
-        app.wait(wanted.splitlines()[1])
+        app.wait(expected.splitlines()[1])
 
 
-def test_guards_outside_the_home_folder_hold(swarm: Lab) -> None:
+def test_readonly_config_outside_home_applies(swarm: Lab) -> None:
     swarm.manager.run("sh", "-c", "mkdir -p /etc/ours/dnet-tui; echo 'readonly = true' >/etc/ours/dnet-tui/config.toml")
     swarm.manager.run("sh", "-c", "mkdir -p /home/ops/linked; ln -sfn /etc/ours/dnet-tui /home/ops/linked/dnet-tui")
     for variable in (
@@ -73,22 +73,22 @@ def test_guards_outside_the_home_folder_hold(swarm: Lab) -> None:
         "DNET_TUI_CONFIG=/etc/ours/dnet-tui/config.toml",
         "DNET_TUI_READONLY=1",
     ):
-        done = said(as_ops(swarm, "env", variable, SCRIPT, "do", "--yes", "--", "docker", "service", "scale", "web=3"))
+        done = run(as_ops(swarm, "env", variable, SCRIPT, "do", "--yes", "--", "docker", "service", "scale", "web=3"))
         assert done.returncode == 1
-        assert "This session changes nothing" in done.stderr
+        assert "This session is read-only" in done.stderr
 
 
 def test_the_script_behaves_like_the_program(swarm: Lab) -> None:
     def shell(line: str) -> subprocess.CompletedProcess[str]:
-        return said(as_ops(swarm, "sh", "-c", line))
+        return run(as_ops(swarm, "sh", "-c", line))
 
     # Input is read only by commands that take it.
     assert shell(f"echo mine | ({SCRIPT} services >/dev/null; cat)").stdout == "mine\n"
     assert shell(f"echo yours | {SCRIPT} exec -i localbox -- cat").stdout == "yours\n"
-    # A file is on the host, or is not written: even root's.
+    # A file is written to the host or not at all, even for root.
     assert shell(f"{SCRIPT} cp localbox:/etc/hostname /tmp/dist-$$ && rm /tmp/dist-$$").returncode == 0
-    assert said(swarm.manager.enter([SCRIPT, "cp", "localbox:/etc/hostname", "/srv/lost"])).returncode == 1
-    # Its container ends with it.
+    assert run(swarm.manager.enter([SCRIPT, "cp", "localbox:/etc/hostname", "/srv/lost"])).returncode == 1
+    # The container exits with the script.
     assert (
         shell(f"{SCRIPT} exec localbox -- timeout 100 sh -c 'while echo y; do sleep 0.1; done' | head -1").stdout
         == "y\n"
@@ -96,10 +96,10 @@ def test_the_script_behaves_like_the_program(swarm: Lab) -> None:
     wait_for(lambda: not swarm.manager.docker("ps", "-qf", "ancestor=dnet-tui"), "the end of the container", 60)
 
 
-def test_a_stack_is_deployed_from_the_user_s_folder(swarm: Lab) -> None:
+def test_stack_deploys_from_the_working_directory(swarm: Lab) -> None:
     swarm.manager.run("sh", "-c", "cat >/home/ops/s.yml", stdin=f'version: "3.8"\nservices:\n  a:\n    image: {BOX}\n')
     deploy = ["docker", "stack", "deploy", "--resolve-image=never", "-c", "s.yml", "boxed"]
-    done = said(as_ops(swarm, SCRIPT, "do", "--yes", "--", *deploy))
+    done = run(as_ops(swarm, SCRIPT, "do", "--yes", "--", *deploy))
     assert done.returncode == 0, done.stderr
     assert "boxed_a" in swarm.manager.docker("service", "ls")
     assert "boxed" in swarm.manager.run("cat", "/home/ops/.local/state/dnet-tui/journal.jsonl")
@@ -121,13 +121,15 @@ def test_a_stack_is_deployed_from_the_user_s_folder(swarm: Lab) -> None:
         (SOCKET, "ps", '-v "$HOME:$HOME" -e HOME'),
     ],
 )
-def test_what_is_missing_is_named(swarm: Lab, options: tuple[str, ...], words: str, option: str) -> None:
-    done = said(swarm.manager.enter(["docker", "run", "--rm", *options, "dnet-tui", *words.split()]))
+def test_errors_name_the_missing_docker_run_option(
+    swarm: Lab, options: tuple[str, ...], words: str, option: str
+) -> None:
+    done = run(swarm.manager.enter(["docker", "run", "--rm", *options, "dnet-tui", *words.split()]))
     assert done.returncode != 0
     assert option in done.stdout + done.stderr
 
 
-def test_the_screen_names_what_is_missing(swarm: Lab) -> None:
+def test_ui_names_the_missing_docker_run_options(swarm: Lab) -> None:
     with Tmux(
         swarm.manager.enter(["docker", "run", "-it", "--rm", *SOCKET, "dnet-tui", "-v", "nodes"]), columns=120
     ) as app:
@@ -135,12 +137,12 @@ def test_the_screen_names_what_is_missing(swarm: Lab) -> None:
         app.until(lambda _: "manager1" in app.listed(), "the nodes")
         app.answer("s")
         app.wait("--pid host --privileged")
-        # A subnet is not approved by the container's own routes.
-        app.answer("5")  # keys right behind `s` count as meant for the shell
+        # A subnet is not validated against the container's own routes.
+        app.answer("5")  # keys right after `s` are treated as shell input
         app.wait("━━ Networks")
         app.keys("n")
         app.wait("Subnet")
         app.keys("x", "Tab", "Tab")
         app.type(f"{swarm.spec.subnet}0/24")
         app.keys("Tab")
-        assert "--network" in app.wait("not checked against")
+        assert "--network" in app.wait("Not checked against")

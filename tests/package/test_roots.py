@@ -19,7 +19,7 @@ from tests.walk.tmux import Tmux
 from tui.cli import VERSION
 
 pytestmark = pytest.mark.lab
-#: Makes the root the manager's system, in a mount namespace of its own.
+#: Runs a command on the manager, chrooted into the root in a separate mount namespace.
 _AS_MANAGER = """
 set -e
 mount --bind "$0" "$0"
@@ -39,21 +39,21 @@ for package in (backends, tui):
 def unpack(tmp_path: Path) -> Iterator[Callable[[str], Path]]:
     root = tmp_path / "root"
 
-    def made(suite: str) -> Path:
+    def extract(suite: str) -> Path:
         root.mkdir()
         subprocess.run(["tar", "-C", root, "-xf", debian(suite)], check=True)
         return root
 
-    yield made
+    yield extract
     subprocess.run(["rm", "-rf", "--one-file-system", root], check=True)
 
 
-def inside(lab: Lab, root: Path, *words: str) -> list[str]:
-    return lab.manager.enter(["unshare", "-m", "sh", "-c", _AS_MANAGER, str(root), *words])
+def inside(lab: Lab, root: Path, *args: str) -> list[str]:
+    return lab.manager.enter(["unshare", "-m", "sh", "-c", _AS_MANAGER, str(root), *args])
 
 
-def run(lab: Lab, root: Path, *words: str) -> str:
-    done = subprocess.run(inside(lab, root, *words), capture_output=True, text=True, timeout=120)
+def run(lab: Lab, root: Path, *args: str) -> str:
+    done = subprocess.run(inside(lab, root, *args), capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -63,7 +63,7 @@ def files(root: Path) -> set[Path]:
 
 
 def test_the_tarball_on_debian_11(swarm: Lab, unpack: Callable[[str], Path]) -> None:
-    # GIVEN a system without Python, and the tarball unpacked in a folder with a blank, behind a link
+    # GIVEN a system without Python, and the tarball unpacked in a path with a space and started through a symlink
     root = unpack("bullseye")
     assert not list(root.glob("usr/bin/python*"))
     shutil.copy(DIST / f"{NAME}.tar.gz", root / "tmp")
@@ -78,9 +78,9 @@ def test_the_tarball_on_debian_11(swarm: Lab, unpack: Callable[[str], Path]) -> 
         shell_on_a_worker(app, swarm)
         app.keys("C-q")
         assert app.ended() == 0
-    # AND it looks into this machine's networks with its own Python
+    # AND it inspects this node's network namespaces with its bundled Python
     assert "127.0.0.11" in run(swarm, root, "dnet-tui", "exec", "--tools", "shop_api", "--", "cat", "/etc/resolv.conf")
-    # AND programs that it starts get nothing that would change how they run
+    # AND child processes inherit no loader or Python variables
     environment = run(swarm, root, "dnet-tui", "exec", "--nodes", "--node", "manager1", "--", "env")
     assert not re.search(r"^\W*(LD_|PYTHON)", environment, re.MULTILINE)
     assert files(root / "opt") == unpacked
@@ -109,7 +109,7 @@ def test_the_deb_leaves_nothing_behind(swarm: Lab, unpack: Callable[[str], Path]
     with Tmux(inside(swarm, root, "dnet-tui", "-v", "containers")) as app:
         shell_on_a_worker(app, swarm)
     assert run(swarm, root, "dpkg", "--verify", "dnet-tui") == ""
-    # AND removed, THEN only the user's own state and dpkg's books are left
+    # AND removed, THEN only the user's state and dpkg's database are left
     run(swarm, root, "dpkg", "-r", "dnet-tui")
     assert [path for path in files(root) ^ before if not str(path).startswith(("root/.local", "var/lib/dpkg"))] == []
 
@@ -121,5 +121,5 @@ def test_all_bundled_parts_have_their_licence() -> None:
     assert parts == locked - {"pywin32"} | {"python", "openssl", "zlib1g", "libffi7"}
 
 
-def test_the_build_names_no_folder_of_this_machine() -> None:
+def test_build_contains_no_checkout_paths() -> None:
     assert subprocess.run(["grep", "-rlF", str(REPOSITORY), DIST / NAME], capture_output=True).stdout == b""

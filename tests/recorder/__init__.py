@@ -1,1 +1,1 @@
-"""Records what the docker CLI asks and sends of a line, beside what we make of it; see ``__main__``."""
+"""Records the docker CLI's requests for a command line and compares them with ours; see ``__main__``."""

@@ -1,4 +1,4 @@
-"""Lines to try: each value of each flag by itself, and many flags together."""
+"""Command lines to record: each value of each flag alone, and combinations of flags."""
 
 from __future__ import annotations
 
@@ -89,8 +89,8 @@ LISTED = (
     *("network", "publish", "env", "mount", "config", "secret", "constraint", "placement-pref", "generic-resource"),
     *("dns", "dns-option", "dns-search", "host", "label", "container-label", "sysctl", "ulimit", "group"),
 )
-#: Names for ``-rm`` beside the values of ``-add``; some exist in ``before``, others do not.
-_GONE: Mapping[str, Sequence[str]] = {
+#: Values for the ``-rm`` flags; some exist in ``before``, others do not.
+_REMOVALS: Mapping[str, Sequence[str]] = {
     "network": ["front", "back", "nid-front", "nosuch", ""],
     "publish": [
         "80",
@@ -139,7 +139,7 @@ _ONLY_CREATE = ("name", "mode", "env-file", *LISTED)
 UPDATE: Mapping[str, Sequence[str]] = {
     **{name: values for name, values in CREATE.items() if name not in _ONLY_CREATE},
     **{f"{name}-add": CREATE[name] for name in LISTED},
-    **{f"{name}-rm": _GONE[name] for name in LISTED},
+    **{f"{name}-rm": _REMOVALS[name] for name in LISTED},
     "image": V["IMAGES"],
     "args": V["COMMANDS"],
     "force": V["BOOLS"],
@@ -156,63 +156,63 @@ _MANY = {f"{name}{ending}" for name in LISTED for ending in ("", "-add", "-rm")}
 
 
 def row(argv: Sequence[str], api: str = "1.50", before: int | None = None, **state: Any) -> Row:
-    """A line with the engine's state."""
-    found: Row = {"argv": ["docker", *argv], "api": api}
+    """Returns a test case: a command line and the engine's state."""
+    case: Row = {"argv": ["docker", *argv], "api": api}
     if before is not None:
-        found["before"] = before
-    return found | ({"with": state} if state else {})
+        case["before"] = before
+    return case | ({"with": state} if state else {})
 
 
-def _spelled(name: str, value: str, dice: random.Random) -> list[str]:
+def _random_spelling(name: str, value: str, rng: random.Random) -> list[str]:
     short = _SHORT.get(name)
     if name in _BOOL:
-        plain = [f"-{short}"] if short and dice.random() < 0.5 else [f"--{name}"]
-        return plain if value == "true" and dice.random() < 0.7 else [f"--{name}={value}"]
+        plain = [f"-{short}"] if short and rng.random() < 0.5 else [f"--{name}"]
+        return plain if value == "true" and rng.random() < 0.7 else [f"--{name}={value}"]
     forms = [[f"--{name}", value], [f"--{name}={value}"]]
     if short:
         forms += [[f"-{short}", value], [f"-{short}={value}"], *([[f"-{short}{value}"]] if value else [])]
-    return dice.choice(forms)
+    return rng.choice(forms)
 
 
 def singles() -> Iterator[Row]:
-    """Each value of each flag by itself; of ``update`` on each service."""
-    dice = random.Random(1)
+    """Yields each value of each flag alone; for ``update``, on two services each."""
+    rng = random.Random(1)
     for name, tried in CREATE.items():
         for value in tried:
-            yield row(["service", "create", "-d", *_spelled(name, value, dice), "web:1"])
+            yield row(["service", "create", "-d", *_random_spelling(name, value, rng), "web:1"])
     for name, tried in UPDATE.items():
         for i, value in enumerate(tried):
             for before in (0, 1 + i % (len(BEFORES) - 1)):
-                yield row(["service", "update", "-d", *_spelled(name, value, dice), "web"], before=before)
+                yield row(["service", "update", "-d", *_random_spelling(name, value, rng), "web"], before=before)
     for image in V["IMAGES"]:
         for registry in ("ok", "refused"):
             yield row(["service", "create", "-d", "--", image, "x"], registry=registry)
 
 
-def combined(count: int, seed: int, wrong: float = 0.03) -> Iterator[Row]:
-    """Many flags together, most of them right."""
-    dice = random.Random(seed)
-    right = {**{n: [x for x in t if _plausible(x)] or t for n, t in {**CREATE, **UPDATE}.items()}}
+def combined(count: int, seed: int, invalid_ratio: float = 0.03) -> Iterator[Row]:
+    """Yields combinations of flags, mostly with valid values."""
+    rng = random.Random(seed)
+    valid = {**{n: [x for x in t if _plausible(x)] or t for n, t in {**CREATE, **UPDATE}.items()}}
     for _ in range(count):
-        updating = dice.random() < 0.6
+        updating = rng.random() < 0.6
         table = UPDATE if updating else CREATE
-        names = dice.sample(sorted(table), dice.choice((2, 3, 4, 6, 9)))
-        names = [n for n in names if n not in ("rollback", "no-healthcheck", "mode") or dice.random() < 0.2]
-        words: list[list[str]] = []
+        names = rng.sample(sorted(table), rng.choice((2, 3, 4, 6, 9)))
+        names = [n for n in names if n not in ("rollback", "no-healthcheck", "mode") or rng.random() < 0.2]
+        groups: list[list[str]] = []
         for name in names:
-            for _ in range(dice.choice((1, 1, 2, 3)) if name in _MANY else 1):
-                pool = table[name] if dice.random() < wrong else right[name]
-                words.append(_spelled(name, dice.choice(pool), dice))
-        dice.shuffle(words)
-        flat = [part for word in words for part in word]
-        api = dice.choice(("1.50", "1.50", "1.50", "1.41", "1.45", "1.51"))
-        before = dice.randrange(len(BEFORES))
+            for _ in range(rng.choice((1, 1, 2, 3)) if name in _MANY else 1):
+                pool = table[name] if rng.random() < invalid_ratio else valid[name]
+                groups.append(_random_spelling(name, rng.choice(pool), rng))
+        rng.shuffle(groups)
+        flat = [part for group in groups for part in group]
+        api = rng.choice(("1.50", "1.50", "1.50", "1.41", "1.45", "1.51"))
+        before = rng.randrange(len(BEFORES))
         if updating:
             argv = ["service", "update", "-d", *flat, "web"]
         else:
-            command: list[str] = dice.choice(([], ["sh", "-c", "sleep 1"], ["-x", "--y"]))
-            argv = ["service", "create", "-d", *flat, dice.choice(V["IMAGES"][:6]), *command]
-        yield row(argv, api, before if updating else None, registry=dice.choice(("ok", "ok", "ok", "refused")))
+            command: list[str] = rng.choice(([], ["sh", "-c", "sleep 1"], ["-x", "--y"]))
+            argv = ["service", "create", "-d", *flat, rng.choice(V["IMAGES"][:6]), *command]
+        yield row(argv, api, before if updating else None, registry=rng.choice(("ok", "ok", "ok", "refused")))
 
 
 def _plausible(value: str) -> bool:

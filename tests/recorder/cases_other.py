@@ -1,4 +1,4 @@
-"""Lines of the other verbs: networks, the swarm, nodes, secrets and configs, and services beside create and update."""
+"""Command lines for all verbs except ``service create`` and ``service update``."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ _LISTEN = [
         "a/b:1",
     ),
 ]
-_PLACES = ["10.0.0.1", "eth0", "eth0:2377", "", "x y", "10.0.0.1:2377"]
+_ADVERTISE_ADDRESSES = ["10.0.0.1", "eth0", "eth0:2377", "", "x y", "10.0.0.1:2377"]
 _AVAILABLE = ["active", "pause", "drain", "Drain", "DRAIN", "", "x"]
 _POOLS = [
     "10.30.0.0/16",
@@ -144,16 +144,16 @@ _SWARM: Mapping[str, Sequence[str]] = {
     "cert-expiry": V["SPANS"],
     "external-ca": _CAS,
 }
-_REACHED: Mapping[str, Sequence[str]] = {
-    "advertise-addr": _PLACES,
+_NODE_FLAGS: Mapping[str, Sequence[str]] = {
+    "advertise-addr": _ADVERTISE_ADDRESSES,
     "listen-addr": _LISTEN,
-    "data-path-addr": _PLACES,
+    "data-path-addr": _ADVERTISE_ADDRESSES,
     "availability": _AVAILABLE,
 }
 _NAMED = (["web"], ["a b"], [], [""], ["/web"], ["a.b"])
 _SIGNALS = ["HUP", "SIGTERM", "9", "", "x", "a b"]
 _STOPPING = {"signal": _SIGNALS, "timeout": V["INTEGERS"], "time": V["INTEGERS"]}
-#: Verb, its flags with values, and what may stand behind them.
+#: Verb, its flags with values, and its positional arguments.
 VERBS: Sequence[tuple[str, Mapping[str, Sequence[str]], Sequence[Sequence[str]]]] = (
     (
         "network create",
@@ -193,7 +193,7 @@ VERBS: Sequence[tuple[str, Mapping[str, Sequence[str]], Sequence[Sequence[str]]]
     (
         "swarm init",
         {
-            **_REACHED,
+            **_NODE_FLAGS,
             **_SWARM,
             "data-path-port": [*V["COUNTS"], "1023", "4294967296", "99999"],
             "default-addr-pool": _POOLS,
@@ -205,7 +205,7 @@ VERBS: Sequence[tuple[str, Mapping[str, Sequence[str]], Sequence[Sequence[str]]]
     ),
     (
         "swarm join",
-        {**_REACHED, "token": ["SWMTKN-1-a-b", "", "x"]},
+        {**_NODE_FLAGS, "token": ["SWMTKN-1-a-b", "", "x"]},
         (["10.0.0.1:2377"], ["10.0.0.1"], [], ["a", "b"], [""], ["[::1]:2377"]),
     ),
     ("swarm leave", {"force": V["BOOLS"]}, ([], ["x"])),
@@ -372,27 +372,29 @@ _ALWAYS = {
 
 
 def others(count: int, seed: int) -> Iterator[Row]:
-    """Each value of each flag by itself, each set of arguments, and ``count`` lines with several flags a verb."""
-    dice = random.Random(seed)
+    """Yields each value of each flag alone, each set of arguments, and ``count`` flag combinations per verb."""
+    rng = random.Random(seed)
     for verb, table, arguments in VERBS:
-        for words in dict.fromkeys(map(tuple, arguments)):
+        for args in dict.fromkeys(map(tuple, arguments)):
             for state in _states(verb):
-                yield _line(verb, [], words, dice, state)
+                yield _line(verb, [], args, rng, state)
         for name, tried in table.items():
             for value in tried:
-                yield _line(verb, _spelled(verb, name, value, dice), arguments[0], dice, dice.choice(_states(verb)))
+                yield _line(
+                    verb, _random_spelling(verb, name, value, rng), arguments[0], rng, rng.choice(_states(verb))
+                )
         for _ in range(count if table else 0):
             flags = [
                 part
-                for name in dice.sample(sorted(table), dice.randint(1, min(5, len(table))))
-                for _ in range(dice.choice((1, 1, 1, 2)))
-                for part in _spelled(verb, name, _likely(table[name], dice), dice)
+                for name in rng.sample(sorted(table), rng.randint(1, min(5, len(table))))
+                for _ in range(rng.choice((1, 1, 1, 2)))
+                for part in _random_spelling(verb, name, _likely(table[name], rng), rng)
             ]
-            yield _line(verb, flags, dice.choice(arguments), dice, dice.choice(_states(verb)))
+            yield _line(verb, flags, rng.choice(arguments), rng, rng.choice(_states(verb)))
 
 
-def _likely(values: Sequence[str], dice: random.Random) -> str:
-    return values[min(int(dice.random() ** 2 * len(values)), len(values) - 1)]
+def _likely(values: Sequence[str], rng: random.Random) -> str:
+    return values[min(int(rng.random() ** 2 * len(values)), len(values) - 1)]
 
 
 def _states(verb: str) -> list[dict[str, object]]:
@@ -409,8 +411,8 @@ def _states(verb: str) -> list[dict[str, object]]:
     return [{}]
 
 
-def _spelled(verb: str, name: str, value: str, dice: random.Random) -> list[str]:
-    if value == "true" and dice.random() < 0.7:
+def _random_spelling(verb: str, name: str, value: str, rng: random.Random) -> list[str]:
+    if value == "true" and rng.random() < 0.7:
         return [f"--{name}"]
     short = next((letter for v, n, letter in _SHORT if (v, n) == (verb, name)), "")
     boolean = (VERBS and any(v == verb and table.get(name) is V["BOOLS"] for v, table, _ in VERBS)) or name == "rotate"
@@ -420,12 +422,12 @@ def _spelled(verb: str, name: str, value: str, dice: random.Random) -> list[str]
         if short
         else []
     )
-    return dice.choice(forms)
+    return rng.choice(forms)
 
 
-def _line(verb: str, flags: Sequence[str], words: Sequence[str], dice: random.Random, state: dict[str, object]) -> Row:
-    argv = [*verb.split(), *_ALWAYS.get(verb, ()), *flags, *words]
-    if words and dice.random() < 0.1 and not verb.startswith("container "):
-        argv = [*verb.split(), *words, *_ALWAYS.get(verb, ()), *flags]
-    before = dice.randrange(len(BEFORES)) if verb in ("service scale", "service rollback") else None
-    return row(argv, dice.choice(("1.50", "1.50", "1.41", "1.45", "1.51")), before, **state)
+def _line(verb: str, flags: Sequence[str], args: Sequence[str], rng: random.Random, state: dict[str, object]) -> Row:
+    argv = [*verb.split(), *_ALWAYS.get(verb, ()), *flags, *args]
+    if args and rng.random() < 0.1 and not verb.startswith("container "):
+        argv = [*verb.split(), *args, *_ALWAYS.get(verb, ()), *flags]
+    before = rng.randrange(len(BEFORES)) if verb in ("service scale", "service rollback") else None
+    return row(argv, rng.choice(("1.50", "1.50", "1.41", "1.45", "1.51")), before, **state)

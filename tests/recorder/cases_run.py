@@ -1,4 +1,4 @@
-"""Values to try of the flags of ``docker run`` and ``docker create``."""
+"""Test values for the flags of ``docker run`` and ``docker create``."""
 
 from __future__ import annotations
 
@@ -105,8 +105,8 @@ RUN: Mapping[str, Sequence[str]] = {
         V["BOOLS"],
     ),
 }
-_WORDS = (["nginx"], ["nginx:1", "sh", "-c", "a b"], ["x/y@sha256:" + "a1" * 32], ["nginx", "-x"], [], ["NGINX"])
+_ARGUMENTS = (["nginx"], ["nginx:1", "sh", "-c", "a b"], ["x/y@sha256:" + "a1" * 32], ["nginx", "-x"], [], ["NGINX"])
 RUNS = (
-    ("container run", RUN, _WORDS),
-    ("container create", {**RUN, "attach": ["stdin", "STDOUT", "stderr", "x"]}, _WORDS),
+    ("container run", RUN, _ARGUMENTS),
+    ("container create", {**RUN, "attach": ["stdin", "STDOUT", "stderr", "x"]}, _ARGUMENTS),
 )

@@ -1,4 +1,4 @@
-"""Runs a line at the docker CLI, and records its requests and output."""
+"""Runs a command line with the docker CLI and records its requests and output."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def stand_in(row: dict[str, Any]) -> StandIn:
 
 
 def record(row: dict[str, Any], served: Served, socket: Path, folder: Path, docker: str, limit: float = 5.0) -> None:
-    """Runs a row's words at a docker CLI and notes ``reads``, ``writes`` and, where it failed, ``error``."""
+    """Runs a row's command line and stores ``reads``, ``writes`` and, on failure, ``error`` in the row."""
     served.stand_in = stand_in(row)
     served.seen = []
     home = folder.parent / "home"
@@ -39,27 +39,27 @@ def record(row: dict[str, Any], served: Served, socket: Path, folder: Path, dock
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)
             _, errors = process.communicate()
-    # What was refused is tried again after a pull; waiting for the start changes nothing.
+    # A refused request is retried after a pull, and a wait request changes nothing.
     seen = [step for step in served.seen if not step.get("refused") and "/wait?" not in step["path"]]
     writes = [_written(step, folder) for step in seen if step["method"] != "GET"]
     last = max((i for i, step in enumerate(seen) if step["method"] != "GET"), default=len(seen))
     row["reads"] = [step["path"] for step in seen[:last] if step["method"] == "GET"]
     row["writes"] = writes
     if process.returncode not in (0, -signal.SIGKILL):
-        row["error"] = _said(errors.decode(errors="replace"))
+        row["error"] = _error_message(errors.decode(errors="replace"))
 
 
 def _written(step: dict[str, Any], folder: Path) -> list[Any]:
-    written = [step["method"], step["path"], _at_home(step["body"], str(folder))]
+    written = [step["method"], step["path"], _normalize_paths(step["body"], str(folder))]
     return [*written, step["auth"]] if "auth" in step else written
 
 
-def _at_home(body: Any, folder: str) -> Any:
-    """The folder it ran in is ``/here``."""
+def _normalize_paths(body: Any, folder: str) -> Any:
+    """Replaces the working directory with ``/here``."""
     if isinstance(body, dict):
-        return {key: _at_home(value, folder) for key, value in body.items()}
+        return {key: _normalize_paths(value, folder) for key, value in body.items()}
     if isinstance(body, list):
-        return [_at_home(value, folder) for value in body]
+        return [_normalize_paths(value, folder) for value in body]
     if isinstance(body, str) and body.startswith(folder):
         return body.replace(folder, "/here")
     if isinstance(body, str) and body.startswith(os.path.dirname(folder)):
@@ -67,11 +67,11 @@ def _at_home(body: Any, folder: str) -> Any:
     return body
 
 
-def _said(text: str) -> str:
-    """Its output without the hint at ``--help``."""
+def _error_message(text: str) -> str:
+    """Returns the CLI's error message without the usage hint."""
     lines = [line for line in text.strip().split("\n") if line.strip()]
-    kept = [
+    relevant = [
         line for line in lines if not line.startswith(("See '", "Usage:", "Run 'docker", "Create a new", "Flag --"))
     ]
-    first = kept[0] if kept else text.strip()
+    first = relevant[0] if relevant else text.strip()
     return first if "'docker " in first else first.removeprefix("Error response from daemon: ").removeprefix("docker: ")

@@ -18,12 +18,12 @@ from tests.unit.change.support import StandIn
 
 
 class Served:
-    """The answers served now; replaced for each line."""
+    """The stub engine being served; replaced for each command line."""
 
     def __init__(self, stand_in: StandIn) -> None:
         self.stand_in = stand_in
         self.seen: list[dict[str, Any]] = []
-        """Requests in the order in which they came, ``/_ping`` and ``/version`` left out."""
+        """Requests in order of arrival, without ``/_ping`` and ``/version``."""
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -37,7 +37,7 @@ class _Handler(BaseHTTPRequestHandler):
         """A unix socket has none."""
         return "unix"
 
-    def _answer(self, status: int, body: Json) -> None:
+    def _respond(self, status: int, body: Json) -> None:
         content = json.dumps(body).encode()
         self.send_response(status)
         self.send_header("Api-Version", self.served.stand_in.api_version)
@@ -54,10 +54,10 @@ class _Handler(BaseHTTPRequestHandler):
         first, _, rest = self.path[1:].partition("/")
         path = f"/{rest}" if first.startswith("v1.") else self.path
         if path == "/_ping":
-            self._answer(200, "OK")
+            self._respond(200, "OK")
             return
         if path == "/version":
-            self._answer(200, {"ApiVersion": self.served.stand_in.api_version, "MinAPIVersion": "1.24"})
+            self._respond(200, {"ApiVersion": self.served.stand_in.api_version, "MinAPIVersion": "1.24"})
             return
         body = json.loads(content) if content.strip() else None
         seen: dict[str, Any] = {"method": self.command, "path": path, "body": body}
@@ -66,16 +66,16 @@ class _Handler(BaseHTTPRequestHandler):
             seen["auth"] = auth
         self.served.seen.append(seen)
         try:
-            answer = asyncio.run(self.served.stand_in.call(self.command, path, body=body))
+            response = asyncio.run(self.served.stand_in.call(self.command, path, body=body))
         except NotFound as error:
             seen["refused"] = self.command != "GET"
-            self._answer(404, {"message": error.original})
+            self._respond(404, {"message": error.original})
         except ApiError as error:
-            self._answer(error.status or 500, {"message": error.original})
+            self._respond(error.status or 500, {"message": error.original})
         except BackendError as error:
-            self._answer(500, {"message": str(error)})
+            self._respond(500, {"message": str(error)})
         else:
-            self._answer(200, answer)
+            self._respond(200, response)
 
     do_GET = do_POST = do_DELETE = do_HEAD = _serve
 
@@ -85,12 +85,12 @@ class _Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
     request_queue_size = 64
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """Ignores clients that leave before the answer."""
+        """Ignores clients that disconnect before the response."""
 
 
 @contextmanager
 def serving(path: Path) -> Iterator[Served]:
-    """Serves on a unix socket for as long as it is entered."""
+    """Serves on a unix socket until the context exits."""
     served = Served(StandIn())
     handler = type("Handler", (_Handler,), {"served": served})
     with _Server(str(path), handler) as server:

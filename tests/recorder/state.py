@@ -1,4 +1,4 @@
-"""The services that lines of ``update`` are tried on."""
+"""The services and files that recorded command lines refer to."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import copy
 from pathlib import Path
 from typing import Any
 
-#: Files that lines name.
+#: Files that the command lines name.
 FILES = {
     "ENVFILE": "# comment\nA=1\nB=from file\n\nFROM_ENV\n",
     "FILE": "hello",
@@ -152,7 +152,7 @@ SPARSE: dict[str, Any] = {
 
 
 def _old() -> dict[str, Any]:
-    """Networks outside the task template, a job's shape aside; everything dropped and nothing added."""
+    """Returns a legacy spec with networks outside the task template and all capabilities dropped."""
     spec = copy.deepcopy(BARE)
     spec["Networks"] = [{"Target": "nid-front"}]
     spec["TaskTemplate"]["ContainerSpec"] |= {

@@ -1,4 +1,4 @@
-"""Values worth trying of every type of flag, right and wrong ones: those of ``values.json``."""
+"""Valid and invalid test values for each type of flag, loaded from ``values.json``."""
 
 from __future__ import annotations
 

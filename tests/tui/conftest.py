@@ -1,4 +1,4 @@
-"""Sends saved pages to a folder of the test, and lets keys be pressed without haste."""
+"""Saves pages to a temporary directory and spaces key presses a second apart."""
 
 from __future__ import annotations
 
@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.tui.stage import Unhurried
+from tests.tui.stage import SlowTypingClock
 from tui.frame import input_guard
 
 
 @pytest.fixture(autouse=True)
-def _own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def _temporary_cwd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """``^s`` writes to the current folder."""
     monkeypatch.chdir(tmp_path)
 
 
 @pytest.fixture(autouse=True)
-def _unhurried(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Tests of what haste does have a clock of their own."""
-    monkeypatch.setattr(input_guard, "KeyClock", Unhurried)
+def _slow_typing(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Tests of fast typing install their own clock."""
+    monkeypatch.setattr(input_guard, "KeyClock", SlowTypingClock)

@@ -9,7 +9,7 @@ from tui.look.tokens import detect, prepare
 
 
 def main(arguments: list[str]) -> None:
-    """Ends with the first key."""
+    """Runs until the first key press."""
     colors = [word for word in arguments if word != "ascii"]
     choice = detect(os.environ, color=colors[0] if colors else "auto")
     prepare(choice, os.environ)

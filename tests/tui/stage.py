@@ -1,4 +1,4 @@
-"""The app on a cluster that a test holds in its hands: no engine, no network, no real time."""
+"""The app on a fake cluster that the test controls: no engine, no network, no real time."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ from tui.tables.registry import TABLES
 NOW = 1_700_000_000.0
 
 
-class Unhurried(KeyClock):
-    """Somebody who looks before each key: a second passes."""
+class SlowTypingClock(KeyClock):
+    """A key clock on which one second passes before each key."""
 
     def __init__(self) -> None:
         self.at = 0.0
@@ -51,8 +51,8 @@ class Unhurried(KeyClock):
         return asyncio.get_running_loop().call_soon(call)
 
 
-class ByHand(KeyClock):
-    """Time passes where the test says so."""
+class ManualClock(KeyClock):
+    """A key clock that only advances when the test calls ``advance``."""
 
     def __init__(self) -> None:
         self.at = 0.0
@@ -69,8 +69,8 @@ class ByHand(KeyClock):
         self._due.append(due)
         return SimpleNamespace(cancel=lambda: self._due.remove(due))
 
-    def pass_by(self, seconds: float) -> None:
-        """Calls what is due then."""
+    def advance(self, seconds: float) -> None:
+        """Advances the clock and runs the calls that are due."""
         self.at += seconds
         for due in [one for one in self._due if one[0] <= self.at]:
             self._due.remove(due)
@@ -79,23 +79,23 @@ class ByHand(KeyClock):
 
 @dataclass
 class FakeLog:
-    """Events as they were added."""
+    """An event log that keeps events in insertion order."""
 
-    kept: list[Event] = field(default_factory=list)
+    entries: list[Event] = field(default_factory=list)
 
     @property
     def total(self) -> int:
-        return len(self.kept)
+        return len(self.entries)
 
     def tail(self, count: int) -> Sequence[Event]:
-        return self.kept[-count:] if count else ()
+        return self.entries[-count:] if count else ()
 
     def after(self, total: int) -> Sequence[Event]:
-        return self.kept[total:]
+        return self.entries[total:]
 
 
 class NoEngine:
-    """Answers nothing: what is not in the snapshot cannot be had."""
+    """An engine on which every request fails, so only the snapshot has data."""
 
     endpoint = "nowhere"
     api_version = "1.41"
@@ -135,19 +135,19 @@ class FakeCluster:
         return lambda: self._listeners.remove(listener)
 
     def change(self, snapshot: Snapshot, changes: Changes) -> None:
-        """A new state arrives."""
+        """Replaces the snapshot and notifies the listeners."""
         self.snapshot = snapshot
         for listener in list(self._listeners):
             listener(changes)
 
     def link(self, **fields: Any) -> None:
-        """The link to the engine changes."""
+        """Updates the state of the link to the engine."""
         link = Link(**{**_fields(self.snapshot.link), **fields})
         self.change(replace(self.snapshot, link=link), Changes(links=True))
 
-    def happen(self, event: Event) -> None:
-        """An event arrives."""
-        self.events.kept.append(event)
+    def emit(self, event: Event) -> None:
+        """Logs an event and notifies the listeners."""
+        self.events.entries.append(event)
         self.change(self.snapshot, Changes(events=1))
 
     def on_key(self) -> None:
@@ -189,7 +189,7 @@ def _fields(link: Link) -> dict[str, Any]:
 
 
 def live(snapshot: Snapshot | None = None) -> Snapshot:
-    """A snapshot of a swarm that has been listed whole."""
+    """A snapshot of a fully listed swarm with a live link."""
     base = snapshot or swarm()
     engine = base.engine
     assert engine is not None
@@ -202,10 +202,10 @@ def live(snapshot: Snapshot | None = None) -> Snapshot:
     )
 
 
-def everything(snapshot: Snapshot) -> Changes:
-    """The change by which all of a snapshot is new."""
+def all_changed(snapshot: Snapshot) -> Changes:
+    """Changes that mark every object of a snapshot as new."""
     maps = (snapshot.nodes, snapshot.services, snapshot.tasks, snapshot.containers, snapshot.networks)
-    keys = frozenset(thing.key for one in maps for thing in one.values())
+    keys = frozenset(obj.key for objects in maps for obj in objects.values())
     return Changes(keys=keys, kinds=frozenset(Kind), links=True)
 
 
@@ -218,24 +218,24 @@ def _manager(engine: Any) -> Any:
 
 
 class FakeComposer:
-    """Makes sessions on clusters of the test's own."""
+    """Creates sessions on fake clusters."""
 
     def __init__(self) -> None:
-        self.made: list[Session] = []
+        self.sessions: list[Session] = []
         self.history = CommandHistory()
         self.columns: dict[str, list[str]] = {}
         self.alarms = AlarmSettings()
         self.tools_image = ""
 
     def context(self, name: str) -> Session:
-        return self._made(Session(cluster=FakeCluster(live()), context=name, clock=lambda: NOW))
+        return self._record(Session(cluster=FakeCluster(live()), context=name, clock=lambda: NOW))
 
     def demo(self, reason: str = "") -> Session:
         session = Session(cluster=FakeCluster(live()), context="demo", demo=True, reason=reason, clock=lambda: NOW)
-        return self._made(session)
+        return self._record(session)
 
-    def _made(self, session: Session) -> Session:
-        self.made.append(session)
+    def _record(self, session: Session) -> Session:
+        self.sessions.append(session)
         return session
 
     def theme(self, name: str) -> ColorMode:
@@ -258,10 +258,10 @@ def make_app(
     """An app on a fake cluster, or another one, to be run with ``run_test``."""
     cluster = session.pop("cluster", None) or FakeCluster(live() if snapshot is None else snapshot)
     clock = session.pop("clock", lambda: NOW)
-    made = Session(cluster=cluster, context=session.pop("context", "default"), clock=clock, **session)
+    app_session = Session(cluster=cluster, context=session.pop("context", "default"), clock=clock, **session)
     keymap = Keymap(actions_for(TABLES), keys)
     return DnetApp(
-        made,
+        app_session,
         FakeComposer(),
         keymap,
         start=Location(view),
@@ -272,7 +272,7 @@ def make_app(
 
 
 def cluster_of(app: DnetApp) -> FakeCluster:
-    """The fake cluster below an app."""
+    """The app's fake cluster."""
     cluster = app.session.cluster
     assert isinstance(cluster, FakeCluster)
     return cluster

@@ -1,4 +1,4 @@
-"""Alarms on the screen: told whatever page is open, with a way to what they are about."""
+"""Alarms in the app: notified on any page, with a key that jumps to the affected object."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def swarm(state: str) -> Snapshot:
 
 
 class Stage:
-    """The app, and a clock in the hands of the test."""
+    """The app with a clock that the test controls."""
 
     def __init__(self, app: DnetApp, pilot: Any, time: list[float]) -> None:
         self.app, self.pilot, self.time = app, pilot, time
@@ -44,19 +44,19 @@ class Stage:
         return self.app.main.alarms
 
     async def at(self, seconds: float, state: str) -> None:
-        """The worker is in a state then, and the alarms look at it."""
+        """Sets the time and the worker's state, then evaluates the alarms."""
         self.time[0] = NOW + seconds
         cluster_of(self.app).change(swarm(state), Changes(keys=frozenset({WORKER})))
         self.watch.check()
         await self.pilot.pause(0.05)
 
-    async def ring(self) -> None:
-        """The worker goes down, and the alarm rings."""
+    async def fire_alarm(self) -> None:
+        """Takes the worker down so that its alarm fires."""
         await self.at(20, "down")
         await self.at(30, "down")
         if self.app.main.location.view == "alarms":
             await until(self.pilot, lambda: self.app.main.page.targets == (WORKER,))
-            await asyncio.sleep(JUMP_GUARD + 0.05)  # the cursor went to the new row: no key acts on it at once
+            await asyncio.sleep(JUMP_GUARD + 0.05)  # keys are ignored just after the cursor jumps to the new row
 
     async def see(self, text: str) -> None:
         await until(self.pilot, shows(self.app, text))
@@ -70,9 +70,9 @@ class Stage:
 async def stage(
     view: str = "services", size: tuple[int, int] = (160, 48), command: tuple[str, ...] = ()
 ) -> AsyncIterator[Stage]:
-    """``command`` is the only way of telling where it is given."""
+    """If ``command`` is given, it is the only notification channel."""
     time = [NOW]
-    rules = tuple(replace(rule, tell=("command",)) for rule in RULES) if command else RULES
+    rules = tuple(replace(rule, notify=("command",)) for rule in RULES) if command else RULES
     app = make_app(swarm("ready"), view=view, clock=lambda: time[0])
     app.composer.alarms = AlarmSettings(command=command, rules=rules)  # type: ignore[misc]
     async with app.run_test(size=size) as pilot:
@@ -81,11 +81,11 @@ async def stage(
         yield Stage(app, pilot, time)
 
 
-async def test_a_message_stays_until_a_key_and_leads_there() -> None:
+async def test_notification_stays_until_a_key_and_jumps_to_the_object() -> None:
     async with stage("services") as s:
         # WHEN a node is down while another page is shown
-        await s.ring()
-        assert s.app.main.toast.text == "worker-2: its engine does not answer the managers   ! goes there"
+        await s.fire_alarm()
+        assert s.app.main.toast.text == "worker-2: its engine does not respond to the managers   ! go to it"
         # THEN one key leads to it
         await s.press("!")
         assert (s.app.main.location.view, s.app.main.page.targets) == ("nodes", (WORKER,))
@@ -95,7 +95,7 @@ async def test_a_message_stays_until_a_key_and_leads_there() -> None:
         assert s.app.main.location.view == "alarms"
 
 
-async def test_figures_ring_though_nothing_else_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_metric_alarm_fires_without_other_changes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(alarms, "CHECK_INTERVAL", 0.01)
     async with stage() as s:
         await s.at(20, "ready")
@@ -104,12 +104,12 @@ async def test_figures_ring_though_nothing_else_changes(monkeypatch: pytest.Monk
         await until(s.pilot, lambda: ("disk-full", "w2") in s.watch.state.current)
 
 
-async def test_a_kill_rings_that_was_heard_while_the_engine_was_away() -> None:
+async def test_oom_kill_during_a_stale_link_fires_an_alarm() -> None:
     async with stage() as s:
         cluster = cluster_of(s.app)
         cluster.link(state=LinkState.STALE)
         s.time[0] = NOW + 100
-        cluster.events.kept.append(
+        cluster.events.entries.append(
             Event(time=NOW + 100, type="container", action="oom", id="c1", name="cache", node_id="w1")
         )
         s.watch.check()
@@ -118,23 +118,23 @@ async def test_a_kill_rings_that_was_heard_while_the_engine_was_away() -> None:
         assert [(alarm.rule, alarm.name) for alarm in s.watch.state.fired] == [("memory", "cache")]
 
 
-async def test_an_alarm_takes_no_unread_message_away() -> None:
+async def test_alarm_does_not_replace_an_unread_message() -> None:
     async with stage() as s:
         # GIVEN an error that nobody has read
         s.app.main.show_message("The update of web failed.", bad=True)
-        await s.ring()
+        await s.fire_alarm()
         # THEN both are there
         assert s.app.main.toast.text.startswith("The update of web failed.\nworker-2: ")
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
-async def test_the_list_has_state_reason_and_rules(size: tuple[int, int]) -> None:
+async def test_list_shows_state_reason_and_rules(size: tuple[int, int]) -> None:
     async with stage("alarms", size) as s:
         # GIVEN the worker of the swarm that was down before, and one that goes down
-        await s.ring()
+        await s.fire_alarm()
         text = screen_text(s.app)
         assert "worker-2" in text
-        assert "before" in text
+        assert "earlier" in text
         assert "its engine does not" in text
         assert "node-down" in text
         # WHEN it is muted until it is over
@@ -142,17 +142,17 @@ async def test_the_list_has_state_reason_and_rules(size: tuple[int, int]) -> Non
         await s.see("‖ muted")
         # THEN it stays in the list
         await s.at(60, "ready")
-        await s.see("○ over")
+        await s.see("○ resolved")
 
 
-async def test_the_list_opens_at_the_alarm_that_rang_last_until_it_was_seen() -> None:
+async def test_list_opens_at_the_newest_unseen_alarm() -> None:
     async with stage("alarms") as s:
-        # GIVEN a list that was left at an old alarm, in an order of its own
+        # GIVEN a re-sorted list that was left with the cursor on an old alarm
         await s.press("N", "home", "3")
         old = s.app.main.nav.last_in_view("alarms").cursor
         assert old is not None
-        # WHEN another one rings THEN the list opens there, and its keys are about that
-        await s.ring()
+        # WHEN another alarm fires THEN the list opens with the cursor on it
+        await s.fire_alarm()
         await s.press(*":alarms", "enter")
         assert (s.app.main.page.targets, s.app.main.location.sort) == ((WORKER,), "what")
         # AND once it was seen, the list opens where it was left
@@ -160,35 +160,33 @@ async def test_the_list_opens_at_the_alarm_that_rang_last_until_it_was_seen() ->
         assert s.app.main.location.cursor == old
 
 
-async def test_a_mute_that_outlasts_its_alarm_is_said() -> None:
+async def test_mute_is_shown_after_its_alarm_ends() -> None:
     async with stage("alarms") as s:
-        await s.ring()
+        await s.fire_alarm()
         await s.press("m", "2")
         await s.at(60, "ready")
-        await s.see("○ over")
-        await s.see("It is muted until")
+        await s.see("○ resolved")
+        await s.see("Muted until")
 
 
-async def test_all_are_muted_at_once() -> None:
+async def test_mute_all_mutes_every_open_alarm() -> None:
     async with stage("alarms") as s:
-        await s.ring()
+        await s.fire_alarm()
         assert re.search(r"\bopen\b", screen_text(s.app))
         await s.press("M")
         assert not re.search(r"\bopen\b", screen_text(s.app))
 
 
-async def test_muted_for_good_is_written_into_the_configuration(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_permanent_mute_is_written_to_the_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a configuration with a comment
     path = tmp_path / "config.toml"
     path.write_text('# mine\n[alarms.node-down]\nfor = "5s"\n')
     monkeypatch.setenv("DNET_TUI_CONFIG", str(path))
     async with stage("alarms") as s:
-        await s.ring()
+        await s.fire_alarm()
         await s.press("m", "3")
         await s.see("‖ muted")
-        # THEN the name stands there, and this session knows it as well
+        # THEN the node is in the config, and the mute applies to this session too
         assert path.read_text() == '# mine\n[alarms.node-down]\nfor = "5s"\noff = ["worker-2"]\n'
         await s.at(40, "ready")
         await s.at(200, "down")
@@ -196,46 +194,48 @@ async def test_muted_for_good_is_written_into_the_configuration(
         assert s.watch.state.fired == ()
 
 
-async def test_what_cannot_be_written_is_muted_until_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_mute_lasts_until_exit_if_the_config_cannot_be_written(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = tmp_path / "config.toml"
     path.write_text("no TOML")
     monkeypatch.setenv("DNET_TUI_CONFIG", str(path))
     async with stage("alarms") as s:
-        await s.ring()
+        await s.fire_alarm()
         await s.press("m", "3")
-        await until(s.pilot, lambda: "is not TOML" in s.app.main.toast.text)
-        await s.see("worker-2 is muted until dnet-tui ends")
+        await until(s.pilot, lambda: "is not valid TOML" in s.app.main.toast.text)
+        await s.see("worker-2 is muted until dnet-tui exits")
 
 
-async def test_the_users_command_gets_the_alarm_on_its_input(tmp_path: Path) -> None:
-    # GIVEN a command that writes down its words and its input, and fails
+async def test_alarm_command_gets_the_alarm_on_stdin(tmp_path: Path) -> None:
+    # GIVEN a command that records its arguments and stdin, and fails
     script = tmp_path / "page.sh"
     script.write_text(f'#!/bin/sh\necho "$#:$1" > {tmp_path}/words\ncat > {tmp_path}/input\necho no line >&2; exit 7\n')
     script.chmod(0o700)
     async with stage(command=(str(script), "$(id)")) as s:
-        await s.ring()
+        await s.fire_alarm()
         await until(s.pilot, lambda: bool(s.watch.state.failures))
-        # THEN its words are those of the configuration, read by no shell
+        # THEN it gets the configured arguments without shell expansion
         assert (tmp_path / "words").read_text() == "1:$(id)\n"
-        told = json.loads((tmp_path / "input").read_text())
-        assert (told["rule"], told["name"], told["status"]) == ("node-down", "worker-2", "critical")
-        # THEN why it failed is said
-        assert s.app.main.toast.text == "The alarm command page.sh: exit 7: no line"
+        alarm = json.loads((tmp_path / "input").read_text())
+        assert (alarm["rule"], alarm["name"], alarm["status"]) == ("node-down", "worker-2", "critical")
+        # THEN why it failed is shown
+        assert s.app.main.toast.text == "Alarm command page.sh failed: exit 7: no line"
 
 
 async def test_a_command_that_hangs_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tui.screens.alarms.COMMAND_TIMEOUT", 0.2)
     async with stage(command=("/bin/sleep", "1000")) as s:
-        await s.ring()
+        await s.fire_alarm()
         await until(s.pilot, lambda: bool(s.watch.state.failures))
         assert list(s.watch.state.failures.values()) == ["killed after 0.2 s"]
 
 
-async def test_another_session_has_alarms_of_its_own() -> None:
+async def test_each_session_has_its_own_alarms() -> None:
     async with stage() as s:
         old = s.watch
-        await s.ring()
-        # WHEN another context is shown THEN nothing of the old one rings any more
+        await s.fire_alarm()
+        # WHEN the context is switched THEN the old context's alarms are gone
         s.app.use_context("prod-eu")
         await s.pilot.pause(0.1)
         assert s.app.main.alarms is not old

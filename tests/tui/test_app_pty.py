@@ -1,4 +1,4 @@
-"""The program in a real terminal: it begins with the skeleton, and gives the terminal back however it ends."""
+"""The program on a real terminal: it starts with the skeleton and restores the terminal however it exits."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ class Program:
         os.write(self._master, keys)
 
     def end(self) -> int:
-        """Reads to the end; answers the exit code. A program that has not ended after ``DEADLINE`` fails the test."""
+        """Reads until exit and returns the exit code; fails the test if the program outlives ``DEADLINE``."""
         self.read(lambda _: False)
-        # Its terminal is closed a moment before its end can be seen.
+        # The terminal closes shortly before the process can be reaped.
         deadline = time.monotonic() + DEADLINE / 4
         while os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOWAIT | os.WNOHANG) is None:
-            assert time.monotonic() < deadline, f"it goes on; it wrote last: {self.written[-400:]!r}"
+            assert time.monotonic() < deadline, f"still running; last output: {self.written[-400:]!r}"
             time.sleep(0.05)
         _, status = os.waitpid(self.pid, 0)
         self.code = os.waitstatus_to_exitcode(status)
@@ -81,13 +81,13 @@ def run() -> Iterator[Callable[[str], Program]]:
         program.close()
 
 
-def given_back(written: bytes) -> bool:
-    """Tells whether the alternate screen was left as often as entered, and the cursor is shown at the end."""
+def terminal_restored(written: bytes) -> bool:
+    """Whether the alternate screen was entered and left once, and the cursor is visible at the end."""
     entered, left = written.count(b"\x1b[?1049h"), written.count(b"\x1b[?1049l")
     return entered == left == 1 and written.rfind(b"\x1b[?25h") > written.rfind(b"\x1b[?25l")
 
 
-def test_the_demo_starts_and_ends_in_one_screen(run: Callable[[str], Program]) -> None:
+def test_demo_enters_and_leaves_the_alternate_screen_once(run: Callable[[str], Program]) -> None:
     # WHEN the demo is started
     program = run("import sys; from tui.cli import main; sys.exit(main(['--demo', '--view', 'services']))")
     # THEN the skeleton is there first, and the services after it
@@ -97,10 +97,10 @@ def test_the_demo_starts_and_ends_in_one_screen(run: Callable[[str], Program]) -
     # WHEN it is quit, THEN the terminal is as it was
     program.type(b"\x11")
     assert program.end() == 0
-    assert given_back(program.written)
+    assert terminal_restored(program.written)
 
 
-def test_a_crash_gives_the_terminal_back_and_says_one_sentence(run: Callable[[str], Program], tmp_path: Path) -> None:
+def test_crash_restores_the_terminal_and_prints_one_line(run: Callable[[str], Program], tmp_path: Path) -> None:
     # GIVEN a screen that fails each time it is drawn
     log = tmp_path / "log"
     program = run(
@@ -109,26 +109,25 @@ def test_a_crash_gives_the_terminal_back_and_says_one_sentence(run: Callable[[st
         "chrome.Chrome.footer = fail\n"
         f"sys.exit(main(['--demo', '--log-file', {str(log)!r}]))"
     )
-    # WHEN it runs, THEN it ends with a sentence, the story in the log, and the terminal as it was
+    # WHEN it runs, THEN it prints one line, logs the traceback and restores the terminal
     assert program.end() == 1
-    assert given_back(program.written)
+    assert terminal_restored(program.written)
     after = program.written.rpartition(b"\x1b[?1049l")[2].decode()
     assert "dnet-tui crashed: the roof is off" in after
     assert "Traceback" not in after
     assert "Traceback" in log.read_text()
 
 
-def test_a_wrong_scene_is_usage(run: Callable[[str], Program]) -> None:
-    # WHEN a scene is asked for that does not exist
+def test_unknown_scene_is_a_usage_error(run: Callable[[str], Program]) -> None:
+    # WHEN a scene is requested that does not exist
     program = run("import sys; from tui.cli import main; sys.exit(main(['--scene', 'nonsense']))")
     # THEN it says which there are, on a terminal as it was
     assert program.end() == 2
-    assert given_back(program.written)
-    assert b"there is no scene nonsense" in program.written
+    assert terminal_restored(program.written)
+    assert b"unknown scene nonsense" in program.written
 
 
-#: Things that can hang at the end: a connection that does not close, a thread that nothing can interrupt, a widget that
-#: waits, a terminal that takes nothing.
+#: Things that can hang at exit: a connection that does not close, an uninterruptible thread, a widget that waits.
 HANGS = {
     "connection": """
 from backends.cluster import EngineCluster
@@ -152,7 +151,7 @@ MainScreen._on_unmount = MainScreen.on_unmount = never
 
 
 @pytest.mark.parametrize("what", sorted(HANGS))
-def test_it_ends_whatever_hangs(run: Callable[[str], Program], tmp_path: Path, what: str) -> None:
+def test_exit_is_not_blocked_by_anything_that_hangs(run: Callable[[str], Program], tmp_path: Path, what: str) -> None:
     # GIVEN something that never ends by itself
     log = tmp_path / "log"
     program = run(
@@ -163,11 +162,11 @@ def test_it_ends_whatever_hangs(run: Callable[[str], Program], tmp_path: Path, w
     # WHEN it is quit, THEN it ends, with the terminal as it was, and the log names what was left
     program.type(b"\x11")
     assert program.end() == 0
-    assert given_back(program.written)
-    assert "not ended" in log.read_text()
+    assert terminal_restored(program.written)
+    assert "still running" in log.read_text()
 
 
-def test_a_crash_is_told_though_something_hangs(run: Callable[[str], Program], tmp_path: Path) -> None:
+def test_crash_is_reported_even_if_shutdown_hangs(run: Callable[[str], Program], tmp_path: Path) -> None:
     # GIVEN a screen that fails each time it is drawn, and a connection that does not close
     program = run(
         f"import asyncio, sys\nfrom tui.cli import main; import tui.frame.chrome as chrome\n{HANGS['connection']}\n"
@@ -175,13 +174,13 @@ def test_a_crash_is_told_though_something_hangs(run: Callable[[str], Program], t
         "chrome.Chrome.footer = fail\n"
         f"sys.exit(main(['--demo', '--log-file', {str(tmp_path / 'log')!r}]))"
     )
-    # WHEN it runs, THEN it ends with a sentence all the same
+    # WHEN it runs, THEN it still exits with the error message
     assert program.end() == 1
-    assert given_back(program.written)
+    assert terminal_restored(program.written)
     assert b"dnet-tui crashed: the roof is off" in program.written
 
 
-def test_it_ends_where_the_terminal_takes_nothing(run: Callable[[str], Program]) -> None:
+def test_exit_is_not_blocked_by_a_stalled_terminal(run: Callable[[str], Program]) -> None:
     # GIVEN a terminal that nobody reads from any more, as after ctrl+s or behind a dead connection
     program = run(
         "import sys; from tui.cli import main\n"

@@ -1,4 +1,4 @@
-"""The app from its start to its end: connecting, sessions, errors."""
+"""The app from start to exit: connecting, sessions, errors."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from textual.events import Callback
 from textual.pilot import Pilot
 
 from backends.model import EMPTY, Changes, Key, Kind, Link, LinkState
-from tests.tui.stage import NOW, FakeComposer, cluster_of, everything, live, make_app, screen_text
+from tests.tui.stage import NOW, FakeComposer, all_changed, cluster_of, live, make_app, screen_text
 from tui.app import DnetApp
 from tui.screens.yes_no import YesNo
 
@@ -26,14 +26,14 @@ async def until(pilot: Pilot[object], condition: Callable[[], bool]) -> None:
         await pilot.pause(0.01)
         if condition():
             return
-    pytest.fail("it did not come to that:\n" + screen_text(pilot.app))  # type: ignore[arg-type]
+    pytest.fail("timed out waiting for the condition:\n" + screen_text(pilot.app))  # type: ignore[arg-type]
 
 
 def shows(app: DnetApp, text: str) -> Callable[[], bool]:
     return lambda: text in screen_text(app)
 
 
-async def test_the_start_view_is_there_with_frame_tabs_and_keys() -> None:
+async def test_start_view_has_header_tabs_and_footer() -> None:
     # GIVEN an app in the services
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
@@ -49,11 +49,11 @@ async def test_the_start_view_is_there_with_frame_tabs_and_keys() -> None:
         assert cluster_of(app).started
 
 
-async def test_what_is_wrong_with_the_configuration_is_said_at_the_start() -> None:
+async def test_config_problems_are_shown_at_start() -> None:
     # GIVEN a configuration with a key that is taken
     app = make_app(problems=["keys: describe: y is taken by yaml in Overview."])
     async with app.run_test(size=(120, 36)) as pilot:
-        # WHEN it starts, THEN that stands over the frame, which is there
+        # WHEN it starts, THEN the problem is shown on top of the normal screen
         await until(pilot, shows(app, "y is taken by yaml"))
         await until(pilot, shows(app, "shop/web:1"))
         # WHEN a key is pressed, THEN it is gone
@@ -62,21 +62,21 @@ async def test_what_is_wrong_with_the_configuration_is_said_at_the_start() -> No
 
 
 async def test_connecting_shows_bars_and_counts() -> None:
-    # GIVEN an engine that has not answered yet
+    # GIVEN an engine that has not responded yet
     waiting = replace(EMPTY, link=Link(endpoint=SOCKET, state=LinkState.CONNECTING, since=NOW - 3))
     app = make_app(waiting, view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        # WHEN it starts, THEN row 0 says who is asked and for how long
-        await until(pilot, shows(app, f"asking {SOCKET}"))
+        # WHEN it starts, THEN the header shows the endpoint and the time waited
+        await until(pilot, shows(app, f"contacting {SOCKET}"))
         await until(pilot, shows(app, "◐ connecting 3 s"))
-        # WHEN the answer comes
-        cluster_of(app).change(live(), everything(live()))
+        # WHEN the response arrives
+        cluster_of(app).change(live(), all_changed(live()))
         # THEN the rows are there at once
         await until(pilot, shows(app, "shop/web:1"))
 
 
-async def test_where_no_engine_is_the_demo_takes_its_place_and_says_why() -> None:
-    # GIVEN an app that shows the demo if nothing answers
+async def test_falls_back_to_the_demo_without_an_engine() -> None:
+    # GIVEN an app that shows the demo if nothing responds
     waiting = replace(EMPTY, link=Link(endpoint=SOCKET, state=LinkState.CONNECTING))
     app = make_app(waiting, view="services", demo_if_none=True)
     old = cluster_of(app)
@@ -85,16 +85,16 @@ async def test_where_no_engine_is_the_demo_takes_its_place_and_says_why() -> Non
         old.link(state=LinkState.UNREACHABLE, problem=f"There is no socket {SOCKET[7:]}.")
         # THEN the demo is shown with its chip and the reason
         await until(pilot, shows(app, "DEMO"))
-        await until(pilot, shows(app, "No engine answered at"))
-        assert app.session.reason.startswith(f"No engine answered at {SOCKET}: there is no socket")
+        await until(pilot, shows(app, "No engine responded at"))
+        assert app.session.reason.startswith(f"No engine responded at {SOCKET}: there is no socket")
         await until(pilot, lambda: old.closed)
-        # WHEN a key is pressed, THEN the reason was read
+        # WHEN a key is pressed, THEN the reason is dismissed
         await pilot.press("j")
-        assert "No engine answered" not in screen_text(app)
+        assert "No engine responded" not in screen_text(app)
 
 
-async def test_another_context_is_another_session() -> None:
-    # GIVEN a live session with a way behind it
+async def test_switching_context_starts_a_new_session() -> None:
+    # GIVEN a live session
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
@@ -107,15 +107,15 @@ async def test_another_context_is_another_session() -> None:
         assert app.main.session is app.session
         composer = app.composer
         assert isinstance(composer, FakeComposer)
-        assert composer.made[0] is app.session
+        assert composer.sessions[0] is app.session
 
 
-async def test_another_session_leaves_what_was_asked_in_the_first() -> None:
+async def test_switching_context_declines_an_open_prompt() -> None:
     # GIVEN a question that something waits for
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        answer = asyncio.create_task(YesNo.ask(app.main, "Go on?", ("There is a reason.",), "goes on"))
+        answer = asyncio.create_task(YesNo.ask(app.main, "Continue?", ("There is a reason.",), "continue"))
         await until(pilot, shows(app, "There is a reason."))
         # WHEN another context is chosen THEN the question is gone, and the answer is no
         app.use_context("prod-eu")
@@ -151,7 +151,7 @@ async def test_updates_and_timers_that_fire_during_exit_do_not_crash(monkeypatch
     assert (app._exception, app.crash) == (None, None)
 
 
-async def test_an_action_that_fails_is_said_and_the_app_lives() -> None:
+async def test_failing_action_is_reported_without_a_crash() -> None:
     # GIVEN an action whose work fails
     app = make_app()
     async with app.run_test(size=(100, 30)) as pilot:
@@ -163,7 +163,7 @@ async def test_an_action_that_fails_is_said_and_the_app_lives() -> None:
         assert "roof" not in screen_text(app)
 
 
-async def test_only_a_change_draws() -> None:
+async def test_unrelated_change_renders_no_rows() -> None:
     # GIVEN a quiet screen
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
@@ -179,18 +179,18 @@ async def test_only_a_change_draws() -> None:
         assert table.rows_rendered == before  # type: ignore[attr-defined]
 
 
-async def test_what_comes_before_there_is_a_screen_is_shown_with_it() -> None:
-    # GIVEN an engine that has not answered yet
+async def test_data_that_arrives_before_mount_is_shown() -> None:
+    # GIVEN an engine that has not responded yet
     waiting = replace(EMPTY, link=Link(endpoint=SOCKET, state=LinkState.CONNECTING, since=NOW - 3))
     app = make_app(waiting, view="services")
     cluster = cluster_of(app)
     opened = app.main._opened
 
     def open_and_answer(*arguments: object) -> None:
-        # WHEN the answer comes just after the page was opened, while its screen is not mounted yet, and nothing else
+        # WHEN the only response arrives after the page is opened but before its screen is mounted
         opened(*arguments)  # type: ignore[arg-type]
         if cluster.snapshot is waiting:
-            cluster.change(live(), everything(live()))
+            cluster.change(live(), all_changed(live()))
             assert app._bridge is not None
             app._bridge.flush()
 

@@ -1,4 +1,4 @@
-"""Changes on the screen, on the simulated engine: asked for, confirmed, done, refused, written down, taken back."""
+"""Changes in the app, on the simulated engine: requested, confirmed, applied, refused, journaled, undone."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.fake import FakeServer
+from backends.model import Kind
 from backends.transport.base import transport_for
 from tests.tui.stage import FakeComposer, screen_text
 from tui.actions.keys.keymap import Keymap
@@ -49,7 +50,7 @@ class Stage:
                 while not condition():
                     await self.pilot.pause(0.02)
         except TimeoutError:
-            pytest.fail(f"{what} never came:\n{screen_text(self.app)}")
+            pytest.fail(f"timed out waiting for {what}:\n{screen_text(self.app)}")
 
     async def see(self, text: str) -> None:
         await self.until(lambda: text in screen_text(self.app), text)
@@ -64,8 +65,8 @@ class Stage:
         await self.pilot.press("enter")
 
     def spec(self, name: str) -> dict[str, Any]:
-        found: dict[str, Any] = self.server.world.find("service", name)["Spec"]
-        return found
+        spec: dict[str, Any] = self.server.world.find("service", name)["Spec"]
+        return spec
 
     def replicas(self, name: str) -> int:
         return int(self.spec(name)["Mode"]["Replicated"]["Replicas"])
@@ -75,7 +76,7 @@ class Stage:
         return [entry.outcome for entry in self.app.main.change_flow.changer.journal.tail()]
 
 
-#: What is on the screen once a view has its objects, where that is no node.
+#: Text that shows that a view has loaded, for views that list no node names.
 FIRST_SEEN = {
     "services": "webapp1",
     "containers": "blackbox",
@@ -94,30 +95,32 @@ async def stage(
         session = Session(cluster=EngineCluster(engine), context="lab", mark=mark, journal=journal, readonly=readonly)
         app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=(120, 40)) as pilot:
-            made = Stage(app, pilot, server)
-            await made.see(FIRST_SEEN.get(view, "worker-1"))
-            yield made
+            s = Stage(app, pilot, server)
+            await s.see(FIRST_SEEN.get(view, "worker-1"))
+            # Each kind is listed by its own request, and a typed command may name a service in any view.
+            await s.until(lambda: Kind.SERVICE in app.main.ctx.snapshot.listed, "the services")
+            yield s
 
 
-async def test_what_only_adds_is_done_at_once_and_followed_to_its_end() -> None:
+async def test_scale_up_needs_no_confirmation_and_is_followed() -> None:
     async with stage() as s:
         # WHEN a service is scaled up
         await s.line("scale webapp1=5")
-        # THEN nothing is asked, and its end is told in the past tense
+        # THEN there is no prompt, and completion is reported
         await s.see("webapp1 scaled from 3 to 5 in ")
         assert s.replicas("webapp1") == 5
         assert s.outcomes == ["done"]
         assert s.app.main._active_changes.sent == []
 
 
-async def test_several_pasted_commands_are_done_one_after_the_other() -> None:
+async def test_pasted_commands_run_in_order() -> None:
     async with stage() as s:
         # GIVEN two commands with a prompt and output, the second of which needs what the first makes
         text = (
             "$ docker network create -d overlay late\r8x2\r$ docker service create -d --name a --network late nginx\r"
         )
         s.app.main.edit_command(text)
-        await s.see("2 commands, one after the other.")
+        await s.see("2 commands, run in order.")
         # WHEN enter is pressed
         await s.pilot.press("enter")
         # THEN both are done, each as a change of its own
@@ -126,60 +129,60 @@ async def test_several_pasted_commands_are_done_one_after_the_other() -> None:
         assert s.spec("a")["TaskTemplate"]["Networks"]
 
 
-async def test_what_follows_a_command_that_was_declined_is_not_begun() -> None:
+async def test_commands_after_a_declined_one_are_not_run() -> None:
     async with stage() as s:
         # GIVEN two commands, the first of which asks
         s.app.main.edit_command("docker service scale webapp1=1\ndocker service scale webapp1=5\n")
-        await s.see("2 commands, one after the other.")
+        await s.see("2 commands, run in order.")
         await s.pilot.press("enter")
         await s.see("Scale webapp1?")
-        # WHEN it is declined THEN the other is not done, and that is said
+        # WHEN it is declined THEN the other is not done, and that is reported
         await s.pilot.press("escape")
-        await s.see("nothing was sent; 1 more command was not begun")
+        await s.see("nothing was sent; 1 more command was not run")
         assert (s.replicas("webapp1"), s.outcomes) == (3, ["cancelled"])
         # AND both are in the history
         await s.pilot.press("colon", "up")
         assert s.app.main.command.text == "docker service scale webapp1=1\ndocker service scale webapp1=5"
 
 
-async def test_what_follows_is_not_begun_on_another_engine() -> None:
+async def test_remaining_commands_are_not_run_after_a_context_switch() -> None:
     async with stage() as s:
-        # GIVEN two commands, the first of which is asked about
+        # GIVEN two commands, the first of which needs confirmation
         s.app.main.edit_command("docker service scale webapp1=1\ndocker service scale webapp1=5\n")
-        await s.see("2 commands, one after the other.")
+        await s.see("2 commands, run in order.")
         await s.pilot.press("enter")
         await s.see("Scale webapp1?")
         # WHEN another session is shown while the first is done
-        asked = cast(ConfirmPrompt, s.app.main.prompt_pane.prompt)
+        prompt = cast(ConfirmPrompt, s.app.main.prompt_pane.prompt)
         s.app.main.session = replace(s.app.main.session, context="another")
-        asked.answer(True)
-        # THEN the second is done nowhere, and that is said
-        await s.see("Another engine is shown: 1 more command was not begun")
+        prompt.answer(True)
+        # THEN the second is done nowhere, and that is reported
+        await s.see("The context was switched: 1 more command was not run")
         assert s.replicas("webapp1") == 1
 
 
-async def test_a_command_that_only_looks_is_named_among_several() -> None:
+async def test_non_change_command_in_a_batch_is_rejected() -> None:
     async with stage() as s:
-        # WHEN a list stands among changes, or an error THEN nothing runs, and the sentence says which it is
-        for second, said in (
-            ("docker service ls", "Command 2 of 2 is no change that can be made here"),
+        # WHEN a batch has a read-only or invalid command THEN nothing runs, and the message says which one
+        for second, message in (
+            ("docker service ls", "Command 2 of 2 is not a supported change"),
             ("docker service rm", "Command 2 of 2"),
         ):
             s.app.main.edit_command(f"docker service scale webapp1=4\n{second}")
-            await s.see(said)
+            await s.see(message)
             await s.pilot.press("enter")
             assert s.app.main.command.is_open
         assert s.replicas("webapp1") == 3
 
 
-async def test_what_stops_something_asks_one_line_which_esc_declines() -> None:
+async def test_scale_down_prompts_and_esc_declines() -> None:
     async with stage() as s:
         # WHEN a service is scaled down
         await s.line("scale webapp1=1")
         await s.see("Scale webapp1?")
         await s.see("Stops 2 of 3 tasks of webapp1, 3 → 1.")
         await s.see("docker service scale webapp1=3")
-        # THEN esc leaves it as it is, which is written down
+        # THEN esc cancels it, which is journaled
         await s.pilot.press("escape")
         await s.see("cancelled, nothing was sent")
         assert (s.replicas("webapp1"), s.outcomes) == (3, ["cancelled"])
@@ -190,27 +193,27 @@ async def test_what_stops_something_asks_one_line_which_esc_declines() -> None:
         await s.until(lambda: s.replicas("webapp1") == 1, "the scale")
 
 
-async def test_an_image_that_no_registry_knows_and_what_restarts_are_one_question() -> None:
+async def test_unresolved_image_and_restart_share_one_prompt() -> None:
     async with stage() as s:
-        # GIVEN a registry that does not answer
+        # GIVEN a registry that does not respond
         s.server.faults.set("/distribution", "error")
         # WHEN the image is changed
         await s.line("docker service update --image hshar/webapp:9 webapp1")
-        # THEN one question says what restarts, and all of what is not known of the image
+        # THEN one prompt lists the restarts and everything that is unknown about the image
         await s.see("─ Update webapp1 ─")
-        told = " ".join(screen_text(s.app).split())
-        assert "Restarts the 3 tasks of webapp1" in told
-        assert "could not be accessed on a registry" in told
-        assert "Unknown: worker-1 and worker-2 cannot be read" in told
+        text = " ".join(screen_text(s.app).split())
+        assert "Restarts the 3 tasks of webapp1" in text
+        assert "could not be accessed on a registry" in text
+        assert "Unknown: worker-1 and worker-2 cannot be queried" in text
         await s.see("versions of the image")
-        # and its answer is the only one that is wanted
+        # AND no second confirmation is needed
         await s.pilot.press("y")
         await s.until(lambda: "webapp:9" in s.spec("webapp1")["TaskTemplate"]["ContainerSpec"]["Image"], "the image")
         assert not s.app.main.prompt_pane.is_open
         assert not s.app.main.dialog.has_keys
 
 
-async def test_a_warning_comes_once_when_the_change_is_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_warning_is_shown_once_when_the_change_is_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
     running, follow = asyncio.Event(), Changer.follow
 
     async def held(*arguments: Any, **more: Any) -> Any:
@@ -219,13 +222,13 @@ async def test_a_warning_comes_once_when_the_change_is_taken(monkeypatch: pytest
 
     monkeypatch.setattr(Changer, "follow", held)
     async with stage() as s:
-        # GIVEN a registry that does not answer, and an error that nobody has read
+        # GIVEN a registry that does not respond, and an error that nobody has read
         s.server.faults.set("/distribution", "error")
         toast = s.app.main.toast
         toast.show_message("Unread.")
         # WHEN two services are created
         s.app.main.change(*(f"docker service create --name {one} hshar/webapp:9" for one in "ab"), targets=())
-        # THEN the warning stands beside the error before the first one runs
+        # THEN the warning is shown beside the error before the first one runs
         await s.until(lambda: "could not be accessed" in toast.text, "the warning")
         assert toast.text.startswith("Unread.\n")
         # AND once it is read, neither the second one nor the success brings it back
@@ -235,25 +238,25 @@ async def test_a_warning_comes_once_when_the_change_is_taken(monkeypatch: pytest
         assert not toast.text
 
 
-async def test_the_journal_has_the_time_of_the_answer_not_of_the_question() -> None:
+async def test_journal_records_the_time_of_confirmation() -> None:
     async with stage() as s:
         await s.line("scale webapp1=1")
         await s.see("Scale webapp1?")
-        asked = time.time()
+        confirmed_at = time.time()
         await s.pilot.press("y")
         await s.until(lambda: s.outcomes == ["done"], "its end")
-        assert s.app.main.change_flow.changer.journal.tail()[0].time >= asked - 0.001
+        assert s.app.main.change_flow.changer.journal.tail()[0].time >= confirmed_at - 0.001
 
 
-async def test_while_it_converges_its_tasks_are_kept_fresh_on_any_page() -> None:
+async def test_converging_service_is_watched_on_any_page() -> None:
     async with stage("nodes") as s:
         # GIVEN a page that shows no services
         await s.line("docker service scale webapp1=4")
-        # WHEN the engine has taken the change
-        await s.until(lambda: any(one.goals for one in s.app.main._active_changes.sent), "a change under way")
-        # THEN what it is judged by is wanted too
-        known = s.app.session.cluster.snapshot.services
-        id = next(service.id for service in known.values() if service.name == "webapp1")
+        # WHEN the engine has accepted the change
+        await s.until(lambda: any(change.goals for change in s.app.main._active_changes.sent), "a change under way")
+        # THEN the service is watched, to check its convergence
+        services = s.app.session.cluster.snapshot.services
+        id = next(service.id for service in services.values() if service.name == "webapp1")
         seen = replace(s.app.main.page.interest, load=True, traffic=True, processes="a", visible=frozenset("b"))
         read = s.app.main.change_flow.with_goals(seen)
         assert id in read.services
@@ -262,28 +265,28 @@ async def test_while_it_converges_its_tasks_are_kept_fresh_on_any_page() -> None
         await s.see("webapp1 scaled from 3 to 4 in ")
 
 
-async def test_what_may_lose_data_shows_its_plan_with_cancel_first() -> None:
+async def test_drain_shows_its_plan_with_cancel_focused() -> None:
     async with stage("nodes") as s:
         # WHEN a node is drained
         await s.line("docker node update --availability drain worker-1")
-        await s.see("nothing has been done yet")
-        # THEN what moves and what stays behind is told
-        await s.see("Moving tasks")
+        await s.see("not applied yet")
+        # THEN what moves and what stays behind is shown
+        await s.see("Rescheduled tasks")
         await s.see("data stays behind")
-        await s.see("DOWN FOR")
+        await s.see("DOWNTIME")
         # WHEN enter is pressed, THEN that is Cancel
         await s.pilot.press("enter")
         await s.see("cancelled, nothing was sent")
         assert s.server.world.find("node", "worker-1")["Spec"]["Availability"] == "active"
 
 
-async def test_in_production_the_name_is_typed() -> None:
+async def test_production_requires_typing_the_name() -> None:
     async with stage(mark="production") as s:
         # WHEN a service is to be removed
         await s.line("docker service rm webapp1")
         await s.see("Type webapp1 to continue")
         await s.pilot.press(*"webapp", "tab", "tab", "enter")
-        # THEN the button is closed until the whole name stands there
+        # THEN the button is disabled until the full name is typed
         await s.see("type webapp1 first")
         assert s.server.world.find("service", "webapp1")
         await s.pilot.press("1", "enter")
@@ -291,9 +294,9 @@ async def test_in_production_the_name_is_typed() -> None:
         assert "webapp1" not in {one["Spec"]["Name"] for one in s.server.world.services.values()}
 
 
-async def test_what_only_restarts_in_production_has_cancel_first() -> None:
+async def test_restart_in_production_defaults_to_cancel() -> None:
     async with stage(mark="production") as s:
-        # WHEN enter is pressed at the one line
+        # WHEN enter is pressed at the prompt
         await s.line("restart webapp1")
         await s.see("Restart webapp1?")
         await s.pilot.press("enter")
@@ -301,34 +304,34 @@ async def test_what_only_restarts_in_production_has_cancel_first() -> None:
         await s.see("cancelled, nothing was sent")
 
 
-async def test_the_fatal_is_refused_until_it_is_typed() -> None:
+async def test_fatal_change_requires_a_typed_override() -> None:
     async with stage("nodes") as s:
         # WHEN all managers are to be demoted
         await s.line("docker node demote manager-1 manager-2 manager-3")
-        # THEN it is refused as it stands, with what would be safe
-        await s.see("refused as it stands")
+        # THEN it is refused unless overridden, with safe alternatives
+        await s.see("refused unless overridden")
         await s.see("Safe alternatives")
         await s.see("Type demote to continue")
 
 
-async def test_what_cannot_work_never_leaves_the_line() -> None:
+async def test_invalid_command_stays_in_the_command_line() -> None:
     async with stage() as s:
         # WHEN a line has a name that is not there
         s.app.main.edit_command("docker service scale webapp=5")
-        # THEN that stands above it, and enter does nothing
+        # THEN that is shown above it, and enter does nothing
         await s.see("service webapp not found; did you mean webapp1?")
         await s.pilot.press("enter")
         await s.see("did you mean webapp1?")
         assert s.outcomes == []
 
 
-async def test_a_rollout_that_fails_is_told_with_the_engines_reason() -> None:
+async def test_failed_rollout_reports_the_engines_reason() -> None:
     async with stage() as s:
         # WHEN an image is set that nobody has
         await s.line("docker service update --no-resolve-image --image nosuch/image:9 webapp1")
         await s.see("Update webapp1?")
         await s.pilot.press("y")
-        # THEN its failure is said, with what helps
+        # THEN its failure is shown, with what helps
         await s.see("The update of webapp1 paused. No such image: nosuch/image:9")
         await s.see("docker service rollback undoes it.")
         assert s.outcomes == ["failing"]
@@ -336,10 +339,10 @@ async def test_a_rollout_that_fails_is_told_with_the_engines_reason() -> None:
 
 async def test_a_read_only_session_plans_and_sends_nothing() -> None:
     async with stage(readonly=True) as s:
-        # WHEN a change is handed over all the same
+        # WHEN a change is handed over anyway
         s.app.main.change("docker service scale webapp1=9", targets=())
         # THEN it is refused
-        await s.see("This session changes nothing.")
+        await s.see("This session is read-only.")
         # and a dry run shows what would be
         await s.line("plan docker service scale webapp1=9")
         await s.see("Dry run: Scale webapp1")
@@ -347,38 +350,38 @@ async def test_a_read_only_session_plans_and_sends_nothing() -> None:
         assert s.replicas("webapp1") == 3
 
 
-async def test_a_change_whose_answer_is_lost_is_looked_for_and_never_sent_twice() -> None:
+async def test_change_with_a_lost_response_is_never_sent_twice() -> None:
     async with stage() as s:
-        # GIVEN an engine that does it and whose answer is cut off
+        # GIVEN an engine that does it and whose response is cut off
         s.server.faults.set("/services/create", "cut", times=1)
         # WHEN a service is created
         await s.line("docker service create --name once nginx:1.27")
         await s.until(lambda: "sent" not in s.outcomes and bool(s.outcomes), "an outcome")
-        # THEN there is one service at most, and what is told of it is true
+        # THEN there is one service at most, and what is shown of it is true
         named = [one for one in s.server.world.services.values() if one["Spec"]["Name"] == "once"]
         assert len(named) <= 1
-        await s.see("once created" if named else "was not sent again")
+        await s.see("once created" if named else "was not resent")
 
 
-async def test_while_the_engine_is_asked_a_row_says_so_and_esc_gives_up() -> None:
+async def test_slow_planning_shows_progress_and_esc_cancels() -> None:
     async with stage() as s:
-        # GIVEN an engine that does not answer
+        # GIVEN an engine that does not respond
         s.server.faults.set("/networks", "hang")
         # WHEN a change is typed
         await s.line("scale webapp1=1")
-        # THEN a row says what is asked, for how long, and that nothing was sent
-        await s.see("asking the engine for webapp1 … ")
+        # THEN a row shows what is being queried, for how long, and that nothing was sent
+        await s.see("querying the engine for webapp1 … ")
         await s.see("Nothing has been sent.")
-        await s.see("esc gives up")
+        await s.see("esc cancel")
         await s.see("webapp1 … 1 s")
         # and other keys go on to the page
         await s.pilot.press("2")
         await s.see("worker-1")
         assert "Nothing has been sent." in screen_text(s.app)
-        # WHEN esc is pressed THEN it is given up, and that is said
+        # WHEN esc is pressed THEN it is cancelled, and that is reported
         await s.pilot.press("escape")
         await s.see("cancelled, nothing was sent")
-        await s.gone("asking the engine for")
+        await s.gone("querying the engine for")
         # and nothing comes of it when the engine is there again
         s.server.faults.clear()
         await s.line("scale webapp1=2")
@@ -386,66 +389,66 @@ async def test_while_the_engine_is_asked_a_row_says_so_and_esc_gives_up() -> Non
         assert (s.replicas("webapp1"), s.outcomes) == (3, [])
 
 
-async def test_the_row_goes_when_the_answer_comes() -> None:
+async def test_progress_row_disappears_when_planning_ends() -> None:
     async with stage() as s:
         # GIVEN a change that waits for an engine
         s.server.faults.set("/networks", "hang")
         await s.line("scale webapp1=1")
-        await s.see("asking the engine for webapp1 … ")
-        # WHEN it does not get an answer THEN the row goes, and the line is back with the reason
+        await s.see("querying the engine for webapp1 … ")
+        # WHEN it does not get a response THEN the row goes, and the line is back with the reason
         s.server.faults.clear()
-        await s.gone("asking the engine for webapp1 … ")
+        await s.gone("querying the engine for webapp1 … ")
         assert s.app.main.prompt_pane.prompt is None or "Scale webapp1?" in screen_text(s.app)
 
 
-async def test_what_was_asked_of_one_engine_is_not_asked_about_at_another() -> None:
+async def test_switching_context_cancels_planning() -> None:
     async with stage() as s:
         # GIVEN a change that waits for an engine
         s.server.faults.set("/networks", "hang")
         await s.line("scale webapp1=1")
-        await s.see("asking the engine for webapp1 … ")
-        # WHEN another one is looked at THEN it is given up
+        await s.see("querying the engine for webapp1 … ")
+        # WHEN another one is looked at THEN it is cancelled
         s.app.use_demo()
         await s.see("cancelled, nothing was sent")
         assert s.app.main.prompt_pane.prompt is None
 
 
-async def test_a_form_hears_that_it_was_given_up() -> None:
+async def test_form_is_notified_when_planning_is_cancelled() -> None:
     async with stage() as s:
         # GIVEN a form whose change waits for an engine
         s.server.faults.set("/networks", "hang")
-        ear = Ear()
-        ear.ask(s, "docker service create --name given nginx:1.27")
-        await s.see("asking the engine for given … ")
-        # WHEN esc is pressed THEN the form hears that it was not confirmed
+        form = FormRecorder()
+        form.submit(s, "docker service create --name given nginx:1.27")
+        await s.see("querying the engine for given … ")
+        # WHEN esc is pressed THEN the form is notified that it was not confirmed
         await s.pilot.press("escape")
-        await s.until(lambda: ear.heard == 1, "an answer")
-        assert (ear.cancelled, s.outcomes) == (1, [])
+        await s.until(lambda: form.calls == 1, "an answer")
+        assert (form.cancelled, s.outcomes) == (1, [])
 
 
-# -- leaving while something is under way -------------------------------------------------------------------------
+# -- quitting while a change is in progress -----------------------------------------------------------------------
 
 
-async def test_who_leaves_is_told_of_a_change_that_is_being_watched_and_stays_by_default() -> None:
+async def test_quit_during_a_rollout_prompts_and_defaults_to_staying() -> None:
     async with stage() as s:
-        # GIVEN a rollout that goes on
+        # GIVEN a rollout in progress
         await s.line("scale webapp1=5")
         await s.until(lambda: any(one.goals for one in s.app.main._active_changes.sent), "a change under way")
         s.server.faults.set("/tasks", "hang")
-        # WHEN one quits
+        # WHEN the user quits
         await s.pilot.press("ctrl+q")
-        # THEN what goes on is told, with what the journal will show
-        await s.see("Quit? A change is under way")
-        await s.see("Scale webapp1: the engine has it")
-        await s.see("the journal will show it as taken.")
-        # WHEN enter is pressed THEN one stays
+        # THEN the prompt names the change and what the journal will show
+        await s.see("Quit? A change is in progress")
+        await s.see("Scale webapp1: accepted by the engine")
+        await s.see("the journal will show it as in progress.")
+        # WHEN enter is pressed THEN the app keeps running
         await s.pilot.press("enter")
         await s.gone("Quit?")
         assert s.app.is_running
         assert s.outcomes == ["taken"]
-        # WHEN one quits and means it THEN the program ends
+        # WHEN quitting is confirmed THEN the program exits
         await s.pilot.press("ctrl+q")
-        await s.see("Quit? A change is under way")
+        await s.see("Quit? A change is in progress")
         await s.pilot.press("tab", "enter")
         await s.until(lambda: s.app._exit, "the end")
 
@@ -456,37 +459,37 @@ async def test_quitting_with_an_unanswered_change_is_confirmed_by_y() -> None:
         s.server.faults.set("/services/create", "hang")
         await s.line("docker service create --name slow nginx:1.27")
         await s.until(lambda: s.outcomes == ["sent"], "its beginning in the journal")
-        # WHEN one quits THEN it is told so
+        # WHEN the user quits THEN it is reported
         await s.pilot.press("ctrl+q")
-        await s.see("slow: sent, and not answered;")
+        await s.see("slow: sent, but no response yet;")
         await s.see("as unknown.")
         # WHEN it is confirmed THEN the program ends
         await s.pilot.press("y")
         await s.until(lambda: s.app._exit, "the end")
 
 
-async def test_what_was_not_sent_is_dropped_when_one_leaves_and_that_is_said() -> None:
+async def test_quit_discards_an_unsent_change_and_reports_it() -> None:
     async with stage() as s:
-        # GIVEN an engine that does not answer what a change would do
+        # GIVEN an engine that hangs during planning
         s.server.faults.set("/networks", "hang")
         await s.line("scale webapp1=1")
-        await s.see("asking the engine for webapp1 … ")
-        # WHEN one quits
+        await s.see("querying the engine for webapp1 … ")
+        # WHEN the user quits
         await s.pilot.press("ctrl+q")
         # THEN it is dropped, and never asked about once more
-        await s.see("docker service scale webapp1=1: not sent, and dropped.")
+        await s.see("docker service scale webapp1=1: not sent; will be discarded.")
         await s.until(lambda: s.app.main._active_changes.planned == [], "the end of it")
         await s.pilot.press("escape")
         await s.gone("Quit?")
         assert s.app.is_running
 
 
-async def test_where_nothing_is_under_way_one_leaves_at_once() -> None:
+async def test_quit_is_immediate_without_changes_in_progress() -> None:
     async with stage() as s:
         # GIVEN a change that has come to its end
         await s.line("scale webapp1=5")
         await s.see("webapp1 scaled from 3 to 5 in ")
-        # WHEN one quits THEN nothing is asked
+        # WHEN the user quits THEN there is no prompt
         await s.pilot.press("ctrl+q")
         await s.until(lambda: s.app._exit, "the end")
 
@@ -494,7 +497,7 @@ async def test_where_nothing_is_under_way_one_leaves_at_once() -> None:
 # -- requests handed over by forms -------------------------------------------------------------------------------
 
 
-class Ear:
+class FormRecorder:
     """Records the callbacks of a form."""
 
     def __init__(self) -> None:
@@ -504,101 +507,101 @@ class Ear:
         self.cancelled = 0
 
     @property
-    def heard(self) -> int:
+    def calls(self) -> int:
         return len(self.refused) + len(self.done) + len(self.conflicts) + self.cancelled
 
-    def ask(self, s: Stage, line: str) -> None:
+    def submit(self, s: Stage, line: str) -> None:
         request = parse_line(line)
         assert isinstance(request, Request), request
         s.app.main.change_flow.request(
             request,
             targets=(),
             on=ChangeCallbacks(
-                refused=lambda *told: self.refused.append(told),
+                refused=lambda *args: self.refused.append(args),
                 done=self.done.append,
                 conflict=self.conflicts.append,
-                cancelled=self._no,
+                cancelled=self._on_cancelled,
             ),
         )
 
-    def _no(self) -> None:
+    def _on_cancelled(self) -> None:
         self.cancelled += 1
 
 
-async def test_a_form_hears_when_the_engine_took_it_and_what_was_made() -> None:
+async def test_form_is_notified_of_acceptance_with_the_new_id() -> None:
     async with stage() as s:
-        ear = Ear()
+        form = FormRecorder()
         # WHEN a form creates a service
-        ear.ask(s, "docker service create --name fresh nginx:1.27")
-        await s.until(lambda: ear.heard == 1, "an answer")
+        form.submit(s, "docker service create --name fresh nginx:1.27")
+        await s.until(lambda: form.calls == 1, "an answer")
         # THEN it has its ID before it has converged
-        assert ear.done[0].state is OutcomeState.DONE
-        assert ear.done[0].ids == (s.server.world.find("service", "fresh")["ID"],)
+        assert form.done[0].state is OutcomeState.DONE
+        assert form.done[0].ids == (s.server.world.find("service", "fresh")["ID"],)
         await s.see("fresh created in ")
-        assert ear.heard == 1
+        assert form.calls == 1
 
 
-async def test_a_form_hears_why_not_and_at_which_field() -> None:
+async def test_form_is_notified_of_refusal_with_the_field() -> None:
     async with stage() as s:
-        ear = Ear()
+        form = FormRecorder()
         # WHEN a port is taken
-        ear.ask(s, "docker service create --name fresh -p 8001:80 nginx")
-        await s.until(lambda: ear.heard == 1, "an answer")
+        form.submit(s, "docker service create --name fresh -p 8001:80 nginx")
+        await s.until(lambda: form.calls == 1, "an answer")
         # THEN the field is named, by our own checks
-        sentence, flag, _ = ear.refused[0]
+        message, flag, _ = form.refused[0]
         assert flag == "publish"
-        assert "8001" in sentence
-        # and so is what only the engine knows, with its own words
+        assert "8001" in message
+        # AND an error from the engine is passed on with its original text
         s.server.faults.set("/services/create", "error", times=1)
-        ear.ask(s, "docker service create --name other nginx")
-        await s.until(lambda: ear.heard == 2, "an answer")
-        assert ear.refused[1][2]
+        form.submit(s, "docker service create --name other nginx")
+        await s.until(lambda: form.calls == 2, "an answer")
+        assert form.refused[1][2]
         assert s.outcomes[-1] == "refused"
 
 
-async def test_a_form_hears_that_it_was_not_confirmed() -> None:
+async def test_form_is_notified_of_cancellation() -> None:
     async with stage() as s:
-        ear = Ear()
+        form = FormRecorder()
         # WHEN its question is left by esc, and its plan by Cancel
-        ear.ask(s, "docker service update --env-add A=1 webapp1")
+        form.submit(s, "docker service update --env-add A=1 webapp1")
         await s.see("Update webapp1?")
         await s.pilot.press("escape")
-        await s.until(lambda: ear.cancelled == 1, "the first no")
-        ear.ask(s, "docker service rm webapp1")
-        await s.see("nothing has been done yet")
+        await s.until(lambda: form.cancelled == 1, "the first no")
+        form.submit(s, "docker service rm webapp1")
+        await s.see("not applied yet")
         await s.pilot.press("enter")
-        await s.until(lambda: ear.cancelled == 2, "the second no")
-        # THEN nothing else was heard
-        assert ear.heard == 2
+        await s.until(lambda: form.cancelled == 2, "the second no")
+        # THEN no other callback was called
+        assert form.calls == 2
 
 
-async def test_a_form_hears_of_somebody_elses_change() -> None:
+async def test_form_is_notified_of_a_conflict() -> None:
     async with stage() as s:
-        ear = Ear()
-        # GIVEN a question that stands while somebody else changes the service
-        ear.ask(s, "docker service update --env-add MINE=1 webapp1")
+        form = FormRecorder()
+        # GIVEN a prompt that is open while someone else changes the service
+        form.submit(s, "docker service update --env-add MINE=1 webapp1")
         await s.see("Update webapp1?")
         service = s.server.world.find("service", "webapp1")
         service["Spec"]["Labels"] = {**service["Spec"].get("Labels", {}), "theirs": "2"}
         service["Version"]["Index"] += 1
         await s.pilot.press("y")
         # THEN nothing was sent, and both are there to be seen
-        await s.until(lambda: ear.heard == 1, "an answer")
-        (outcome,) = ear.conflicts
+        await s.until(lambda: form.calls == 1, "an answer")
+        (outcome,) = form.conflicts
         assert outcome.retry is not None
 
 
-async def test_without_a_form_both_changes_are_shown_as_a_plan() -> None:
+async def test_conflict_without_a_form_prompts_for_the_merged_change() -> None:
     async with stage() as s:
-        # GIVEN a line that is asked about while somebody else changes the same
+        # GIVEN a line that needs confirmation while someone else changes the same
         await s.line("docker service update --env-add MINE=1 webapp1")
         await s.see("Update webapp1?")
         service = s.server.world.find("service", "webapp1")
         service["Spec"]["Labels"] = {**service["Spec"].get("Labels", {}), "theirs": "2"}
         service["Version"]["Index"] += 1
         await s.pilot.press("y")
-        # THEN that is said, and both are asked about together
-        await s.see("was changed by somebody else meanwhile")
+        # THEN that is reported, and both are asked about together
+        await s.see("was changed by someone else in the meantime")
         await s.pilot.press("down")
         await s.see("Update webapp1?")
         await s.pilot.press("y")
@@ -609,10 +612,10 @@ async def test_without_a_form_both_changes_are_shown_as_a_plan() -> None:
 # -- the journal -------------------------------------------------------------------------------------------------
 
 
-async def test_a_change_is_copied_done_again_and_taken_back_from_the_journal(tmp_path: Path) -> None:
+async def test_journal_entry_is_copied_undone_and_repeated(tmp_path: Path) -> None:
     path = tmp_path / "state" / "journal.jsonl"
     async with stage(journal=path) as s:
-        # GIVEN a change that was made
+        # GIVEN a change that was created
         await s.line("docker service scale -d webapp1=5")
         await s.see("webapp1 scaled from 3 to 5")
         await s.line("journal")
@@ -622,37 +625,37 @@ async def test_a_change_is_copied_done_again_and_taken_back_from_the_journal(tmp
         # WHEN its line is copied
         await s.pilot.press("c")
         await s.see("copied the docker command")
-        # WHEN it is taken back, THEN that is planned as any other change
+        # WHEN it is undone, THEN that is planned as any other change
         await s.pilot.press("u")
         await s.see("Scale webapp1?")
         await s.see("Stops 2 of 5 tasks of webapp1, 5 → 3.")
         await s.pilot.press("y")
-        await s.until(lambda: s.replicas("webapp1") == 3, "the way back")
-        # WHEN it is done again
+        await s.until(lambda: s.replicas("webapp1") == 3, "the undo")
+        # WHEN it is repeated
         await s.pilot.press("G", "R")
-        await s.until(lambda: s.replicas("webapp1") == 5, "the same once more")
+        await s.until(lambda: s.replicas("webapp1") == 5, "the repeat")
 
 
-async def test_what_only_the_journal_hinders_is_done_after_a_question(tmp_path: Path) -> None:
-    # GIVEN a state folder that cannot be made
+async def test_unwritable_journal_requires_confirmation(tmp_path: Path) -> None:
+    # GIVEN a state folder that cannot be created
     (tmp_path / "file").write_text("")
     async with stage(journal=tmp_path / "file" / "x" / "journal.jsonl") as s:
-        # WHEN something is changed THEN nothing is sent, and it is asked about
+        # WHEN something is changed THEN nothing is sent, and there is a prompt
         await s.line("scale webapp1=5")
-        await s.see("Go on without the journal?")
+        await s.see("Continue without the journal?")
         await s.pilot.press("escape")
         await s.see("sent.")
         assert s.replicas("webapp1") == 3
         # WHEN the answer is yes THEN it is done
         await s.pilot.press("escape")
         await s.line("scale webapp1=5")
-        await s.see("Go on without the journal?")
+        await s.see("Continue without the journal?")
         await s.pilot.press("y")
         await s.see("webapp1 scaled from 3 to 5")
 
 
 @pytest.mark.parametrize("key", ["u", "R"])
-async def test_a_change_of_another_swarm_is_not_done_here(tmp_path: Path, key: str) -> None:
+async def test_entry_from_another_swarm_is_not_applied(tmp_path: Path, key: str) -> None:
     path = tmp_path / "journal.jsonl"
     # GIVEN a change of a service of the same name, made in another swarm
     entry = JournalEntry(
@@ -668,18 +671,18 @@ async def test_a_change_of_another_swarm_is_not_done_here(tmp_path: Path, key: s
     async with stage(journal=path) as s:
         await s.line("journal")
         await s.see("docker service scale webapp1=5")
-        # WHEN it is to be taken back, or done again
+        # WHEN it is to be undone, or repeated
         await s.pilot.press(key)
-        # THEN the way there is said, and nothing is asked of the engine
-        await s.see(":context prod-eu")
+        # THEN the right context is named, and nothing is sent
+        await s.until(lambda: ":context prod-eu" in s.app.main.toast.text, "the hint")
         assert s.replicas("webapp1") == 3
         assert [e.id for e in Journal(path).tail()] == ["a"]
 
 
 @pytest.mark.parametrize("key", ["u", "R"])
-async def test_what_was_made_anew_since_is_left_alone(tmp_path: Path, key: str) -> None:
+async def test_journal_does_not_change_a_recreated_service(tmp_path: Path, key: str) -> None:
     async with stage(journal=tmp_path / "journal.jsonl") as s:
-        # GIVEN a service that was scaled, and then removed and created again by somebody else
+        # GIVEN a service that was scaled, and then removed and created again by someone else
         await s.line("scale -d webapp1=2")
         await s.see("Scale webapp1?")
         await s.pilot.press("y")
@@ -687,19 +690,17 @@ async def test_what_was_made_anew_since_is_left_alone(tmp_path: Path, key: str) 
         services = s.server.world.services
         old = s.server.world.find("service", "webapp1")
         services["another"] = {**services.pop(old["ID"]), "ID": "another"}
-        # WHEN that is taken back, or done again
+        # WHEN that is undone, or repeated
         await s.line("journal")
         await s.see("scale --detach webapp1=2")
         await s.pilot.press(key)
         # THEN the new one is left alone
-        await s.see("webapp1 was removed and created again")
+        await s.see("webapp1 was removed and recreated")
         assert s.replicas("webapp1") == 2
 
 
 @pytest.mark.parametrize(("key", "count"), [("u", 4), ("R", 5)])
-async def test_a_change_that_does_not_say_where_it_was_made_is_asked_about(
-    tmp_path: Path, key: str, count: int
-) -> None:
+async def test_entry_without_a_swarm_id_requires_confirmation(tmp_path: Path, key: str, count: int) -> None:
     path = tmp_path / "journal.jsonl"
     # GIVEN a line of the released format
     path.write_text(
@@ -709,9 +710,9 @@ async def test_a_change_that_does_not_say_where_it_was_made_is_asked_about(
     async with stage(journal=path) as s:
         await s.line("journal")
         await s.see("docker service scale webapp1=5")
-        # WHEN it is to be taken back, or done again THEN the question names the swarm
+        # WHEN it is to be undone, or repeated THEN the question names the swarm
         await s.pilot.press(key)
-        await s.see("This entry of an older dnet-tui")
+        await s.see("This entry is from an older dnet-tui")
         await s.see(f"the swarm {str(s.server.world.cluster['ID'])[:12]} of manager-1, context lab")
         # and the same key again does not answer it
         await s.pilot.press(key)
@@ -720,28 +721,28 @@ async def test_a_change_that_does_not_say_where_it_was_made_is_asked_about(
         await s.until(lambda: s.replicas("webapp1") == count, "the change")
 
 
-async def test_what_cannot_be_taken_back_says_why(tmp_path: Path) -> None:
+async def test_irreversible_change_explains_why(tmp_path: Path) -> None:
     async with stage(journal=tmp_path / "journal.jsonl") as s:
         # GIVEN a service that was removed, and one whose secret is not kept
         s.app.main.change("docker service create -d --name fresh -e API_TOKEN=hush nginx", targets=())
         await s.until(lambda: s.outcomes == ["done"], "the service")
         s.app.main.change("docker service rm fresh", targets=())
-        await s.see("nothing has been done yet")
+        await s.see("not applied yet")
         await s.pilot.press("tab", "enter")
         await s.see("fresh removed")
         await s.line("journal")
         await s.see("━━ Journal ━")
-        # WHEN the removal is to be taken back
+        # WHEN the removal is to be undone
         await s.pilot.press("u")
-        await s.see("it has to be created again")
-        # WHEN the creation is to be done again, THEN its line is there to be completed
+        await s.see("it must be recreated")
+        # WHEN the creation is to be repeated, THEN its line is there to be completed
         await s.pilot.press("G", "R")
         await s.see("API_TOKEN=***")
         await s.see("secrets are not stored")
         assert "hush" not in (tmp_path / "journal.jsonl").read_text()
 
 
-async def test_the_kinds_of_the_journal_are_no_objects() -> None:
+async def test_journal_has_no_action_targets() -> None:
     async with stage() as s:
         # GIVEN the journal THEN no key of objects acts on its rows
         await s.line("journal")

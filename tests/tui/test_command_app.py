@@ -1,4 +1,4 @@
-"""The ``:`` line on screen with docker commands: candidates, the marker, taking words, the form of a line."""
+"""Docker commands in the ``:`` line: completion, the error marker, opening the command as a form."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ async def typed(pilot: Pilot[Any], text: str) -> None:
     await pilot.pause()
 
 
-async def test_words_are_taken_one_after_another() -> None:
+async def test_flags_and_values_are_completed_in_turn() -> None:
     # GIVEN a docker command being typed
     app = make_app()
     async with app.run_test(size=(80, 24)) as pilot:
@@ -29,7 +29,7 @@ async def test_words_are_taken_one_after_another() -> None:
         text = screen_text(app)
         assert "── Flags " in text
         assert "Network attachments" in text
-        # WHEN tab takes THEN the value is next, from what the cluster has
+        # WHEN tab completes the flag THEN values from the cluster are offered
         await pilot.press("tab")
         await pilot.pause()
         assert app.main.command.text == "docker service create --network "
@@ -41,7 +41,7 @@ async def test_words_are_taken_one_after_another() -> None:
         assert app.main.command.is_open
 
 
-async def test_an_error_points_at_its_word() -> None:
+async def test_error_marker_points_at_the_invalid_argument() -> None:
     # GIVEN a line with a wrong value in its middle
     app = make_app()
     async with app.run_test(size=(80, 24)) as pilot:
@@ -58,8 +58,8 @@ async def test_an_error_points_at_its_word() -> None:
         assert app.main.command.text == "docker service create --replicas x nginx "
 
 
-async def test_what_is_half_typed_is_not_wrong_yet() -> None:
-    # GIVEN a flag that is begun, and one that waits for its value
+async def test_partial_input_is_not_an_error() -> None:
+    # GIVEN a flag that is started, and one that waits for its value
     app = make_app()
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("colon")
@@ -68,16 +68,16 @@ async def test_what_is_half_typed_is_not_wrong_yet() -> None:
             assert "▾" not in screen_text(app)
 
 
-async def test_secrets_are_listed_once_when_they_are_to_be_named() -> None:
-    # GIVEN a list on screen that keeps no secrets up
+async def test_secrets_are_listed_once_for_completion() -> None:
+    # GIVEN a view that does not watch secrets
     app = make_app()
-    asked: list[Kind] = []
+    requested: list[Kind] = []
 
     class Engine:
         endpoint, api_version = "nowhere", "1.41"
 
         async def list(self, kind: Kind, filters: object = None) -> Sequence[Secret]:
-            asked.append(kind)
+            requested.append(kind)
             return [Secret(id="s1", name="db_pass")]
 
     cluster = cluster_of(app)
@@ -91,14 +91,14 @@ async def test_secrets_are_listed_once_when_they_are_to_be_named() -> None:
             await pilot.pause()
             if "db_pass" in screen_text(app):
                 break
-        # THEN they are offered as soon as they have come, and asked for once
+        # THEN they are offered as soon as they have come, and requested once
         assert "db_pass" in screen_text(app)
         await typed(pilot, "db")
-        assert asked == [Kind.SECRET]
+        assert requested == [Kind.SECRET]
         assert [one.text for one in app.main.command.candidates] == ["db_pass"]
 
 
-async def test_a_line_is_opened_in_its_form() -> None:
+async def test_ctrl_e_opens_the_command_in_its_form() -> None:
     # GIVEN a line of a verb that has a form
     app = make_app()
     async with app.run_test(size=(80, 24)) as pilot:

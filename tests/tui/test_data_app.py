@@ -1,4 +1,4 @@
-"""Configs and secrets on the screen, on the simulated engine: made, shown, and replaced by their next version."""
+"""Configs and secrets in the app, on the simulated engine: created, shown, and replaced by a new version."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ ENCODED = base64.b64encode(SECRET.encode()).decode().rstrip("=")
 def editor(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
     """Sets an editor that runs Python code on the file, ``path``."""
 
-    def is_(code: str) -> None:
+    def set_editor(code: str) -> None:
         script = tmp_path / "editor.py"
         script.write_text(f"import pathlib, subprocess, sys\npath = pathlib.Path(sys.argv[-1])\n{code}\n")
         monkeypatch.setenv("VISUAL", shlex.join([sys.executable, str(script)]))
 
     monkeypatch.setattr(App, "suspend", contextlib.nullcontext)
-    return is_
+    return set_editor
 
 
 def content(s: Stage, name: str) -> str:
@@ -40,8 +40,8 @@ def content(s: Stage, name: str) -> str:
 
 def configs(s: Stage, service: str) -> list[tuple[str, str]]:
     """(name, path) of the configs of a service."""
-    found = s.spec(service)["TaskTemplate"]["ContainerSpec"]["Configs"]
-    return [(one["ConfigName"], one["File"]["Name"]) for one in found]
+    references = s.spec(service)["TaskTemplate"]["ContainerSpec"]["Configs"]
+    return [(reference["ConfigName"], reference["File"]["Name"]) for reference in references]
 
 
 async def at_row(s: Stage, name: str) -> None:
@@ -63,7 +63,7 @@ async def test_a_config_is_typed_and_shown_with_its_lines() -> None:
         await s.pilot.press("n")
         await s.see("new config")
         await s.pilot.press(*"motd", "tab", *"hello", "enter", *"wrld", "left", "left", "left", "o", "ctrl+s")
-        # THEN it is made as it was typed, and under the cursor
+        # THEN it is created as it was typed, and under the cursor
         await at_row(s, "motd")
         assert content(s, "motd") == "hello\nworld"
         # WHEN it is opened THEN its lines are there
@@ -71,7 +71,7 @@ async def test_a_config_is_typed_and_shown_with_its_lines() -> None:
         await s.see("   2  world")
 
 
-async def test_an_edited_config_moves_its_services_over_and_the_old_one_may_go(editor: Any) -> None:
+async def test_edited_config_updates_its_services_and_offers_cleanup(editor: Any) -> None:
     editor("path.write_text(path.read_text() + 'added = 1\\n')")
     async with stage("configs") as s:
         await s.see("observe_prometheus_yml")
@@ -98,18 +98,18 @@ async def test_an_edited_config_moves_its_services_over_and_the_old_one_may_go(e
         assert s.outcomes == ["done"] * 3
 
 
-async def test_nothing_is_made_of_the_same_text(editor: Any) -> None:
+async def test_unchanged_text_creates_no_new_version(editor: Any) -> None:
     editor("")
     async with stage("configs") as s:
         await to_row(s, "webapp1_php.ini")
-        # WHEN the editor leaves the text as it was THEN that is said, and there is nothing to send
+        # WHEN the editor leaves the text as it was THEN that is reported, and there is nothing to send
         await s.pilot.press("E")
-        await s.see("the text is as it was")
+        await s.see("the text is unchanged")
         await s.pilot.press("ctrl+s")
         await s.see("there are no changes")
         # WHEN only the name is another one THEN that is no next version either
         await s.pilot.press("shift+tab", "x", "ctrl+s")
-        await s.see("Nothing has changed in it.")
+        await s.see("Nothing has changed.")
         assert s.outcomes == []
 
 
@@ -120,7 +120,9 @@ async def test_a_config_in_use_is_not_sent_for_removal() -> None:
         assert s.outcomes == []
 
 
-async def test_the_value_of_a_secret_is_nowhere(editor: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+async def test_secret_value_is_never_shown_or_stored(
+    editor: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     # GIVEN an editor that writes a value, and notes which processes there are meanwhile
     writes = f"path.write_text({SECRET[::-1]!r}[::-1] + '\\n')"
     notes = f"pathlib.Path({str(tmp_path)!r}, 'ps').write_bytes(subprocess.check_output(['ps', 'axeww']))"
@@ -129,7 +131,7 @@ async def test_the_value_of_a_secret_is_nowhere(editor: Any, tmp_path: Path, cap
     screens = []
     async with stage("secrets", journal=tmp_path / "state" / "journal.jsonl") as s:
         await s.see("USED BY")
-        # WHEN a secret is made with it, after a draft was kept
+        # WHEN a secret is created with it, after a draft was kept
         await s.pilot.press("n")
         await s.see("new secret")
         await s.pilot.press(*"pw", "ctrl+x")
@@ -142,7 +144,7 @@ async def test_the_value_of_a_secret_is_nowhere(editor: Any, tmp_path: Path, cap
         await s.pilot.press("ctrl+s")
         await at_row(s, "pw")
         screens.append(screen_text(s.app))
-        # AND looked at in every way
+        # AND shown in every view
         for key, seen in (("enter", "available to tasks only"), ("y", "Spec:")):
             await s.pilot.press(key)
             await s.see(seen)

@@ -74,7 +74,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
     def ignore(*_: object) -> None: ...
 
     return [
-        lambda: YesNo(screen, "Go on?", ("Something.",), "goes on", ignore),
+        lambda: YesNo(screen, "Continue?", ("Something.",), "continue", ignore),
         lambda: ConfirmPrompt(screen, prepared.plan, ignore),
         lambda: QuitPrompt(screen, ("A change.",), ()),
         lambda: PlanDialog(screen, prepared, False, ignore),
@@ -142,7 +142,7 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
             # AND no other key confirms, however often it is pressed; r only reads a faulty file again
             others = [key for key in OTHER_KEYS if (name, key) != ("FileErrorDialog", "r")]
             assert True not in answers(s, factory(), *(key for key in others for _ in range(2))), name
-            # AND a key that means nothing says which do
+            # AND an unbound key shows a hint with the valid keys
             hints.clear()
             answers(s, factory(), "z")
             assert "n or esc" in hints[-1], name
@@ -157,7 +157,7 @@ async def test_the_stop_key_pressed_twice_stops_no_container() -> None:
         await s.pilot.press("s")
         await s.see("Stop habit on manager-1?")
         await s.pilot.press("s", "s")
-        await s.see("y does it, n or esc cancels")
+        await s.see("y: confirm; n or esc: cancel")
         assert s.outcomes == ["done"]
         await s.pilot.press("y")
         await s.see("habit stopped")
@@ -178,13 +178,13 @@ async def test_a_key_pressed_again_during_planning_asks_once(monkeypatch: pytest
 
         monkeypatch.setattr(Changer, "prepare", slowly)
         await s.pilot.press("s", "s")
-        await s.see("asking the engine for habit")
+        await s.see("querying the engine for habit")
         release.set()
         await s.see("Stop habit on manager-1?")
         assert len(calls) == 1
 
 
-async def test_y_is_a_letter_where_a_name_must_be_typed() -> None:
+async def test_y_is_plain_text_when_a_name_must_be_typed() -> None:
     async with stage(mark="production") as s:
         # GIVEN a terminal so narrow that the plan covers the row of hints
         await s.pilot.resize_terminal(80, 24)

@@ -1,4 +1,4 @@
-"""The doctor in the app: findings with their mend on a page, and on the Overview as long as they last."""
+"""The doctor in the app: findings and their fixes on its page, and on the Overview while they last."""
 
 from __future__ import annotations
 
@@ -11,20 +11,20 @@ from tests.tui.test_trace_app import app_at
 from tui.locations import Location
 
 
-async def test_findings_have_a_mend_and_are_on_the_overview(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_findings_have_a_fix_and_appear_on_the_overview(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     app = app_at(Location("doctor"))
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "shop_web names shop_redis"))
-        # WHEN the cursor is on one THEN its mend is below, and can be copied
+        await until(pilot, shows(app, "shop_web refers to shop_redis"))
+        # WHEN the cursor is on one THEN its fix is below, and can be copied
         await pilot.press("slash", *"no-common", "enter")
         await until(pilot, shows(app, "docker service update --network-add shop_backend shop_web"))
         await pilot.press("c")
-        await until(pilot, shows(app, "copied the mend"))
+        await until(pilot, shows(app, "copied the fix"))
         await pilot.press("ctrl+s")
         await until(pilot, shows(app, "saved to"))
         (saved,) = tmp_path.glob("doctor-*.txt")
-        assert "manager-1 → worker-1, 4789 udp: stopped by the packet filter there" in saved.read_text()
+        assert "manager-1 → worker-1, 4789 udp: blocked by the target's firewall" in saved.read_text()
 
         # THEN the Overview has it too, and leads back
         await pilot.press("1")

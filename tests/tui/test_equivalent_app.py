@@ -11,7 +11,7 @@ from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
 
 
-async def test_the_command_of_a_service_is_whole_and_has_its_secrets_only_on_request() -> None:
+async def test_service_command_is_complete_with_secrets_only_on_request() -> None:
     async with stage() as s:
         # GIVEN a hardened service with a password, and a setting that no flag has
         s.spec("webapp1")["TaskTemplate"]["ContainerSpec"] |= {
@@ -32,9 +32,9 @@ async def test_the_command_of_a_service_is_whole_and_has_its_secrets_only_on_req
         # WHEN it is described THEN what the command lacks is named
         await s.pilot.press("d")
         await s.see("describe")
-        await s.until(lambda: "Not expressed by this command" in s.app.main.page.text(), "the note")  # type: ignore[attr-defined]
+        await s.until(lambda: "Not covered by this command" in s.app.main.page.text(), "the note")  # type: ignore[attr-defined]
         text = s.app.main.page.text()  # type: ignore[attr-defined]
-        assert re.search(r"Not expressed by this command: .*SELinux", text, re.DOTALL | re.IGNORECASE), text
+        assert re.search(r"Not covered by this command: .*SELinux", text, re.DOTALL | re.IGNORECASE), text
         assert "hunter" not in text
         # WHEN ^y is pressed THEN the password is copied too
         await s.pilot.press("ctrl+y")
@@ -48,7 +48,7 @@ async def test_a_service_is_described_with_its_hardening() -> None:
         await s.line("docker service create -d --name vault --read-only --cap-drop ALL nginx:1.27")
         await s.until(lambda: s.outcomes == ["done"], "the service")
         await s.pilot.press("slash", *"vault", "enter", "d")
-        await s.see("read only root")
+        await s.see("read-only root")
         await s.see(" -ALL")
 
 
@@ -64,7 +64,7 @@ async def test_a_container_is_described_without_its_secrets() -> None:
 
 
 @pytest.mark.parametrize(("noun", "driver"), [("volume", "local"), ("network", "bridge")])
-async def test_volumes_and_networks_have_their_labels_and_hide_their_secrets(noun: str, driver: str) -> None:
+async def test_volume_and_network_commands_keep_labels_and_hide_secrets(noun: str, driver: str) -> None:
     async with stage(f"{noun}s") as s:
         await s.line(f"docker {noun} create --label team=shop --label api_token=hunter2 vault")
         await s.until(lambda: s.outcomes == ["done"], f"the {noun}")

@@ -15,52 +15,52 @@ from tui.tables.files import file_key
 
 async def test_a_port_is_forwarded_listed_and_closed() -> None:
     async with stage("containers") as s:
-        # WHEN F is pressed on a container THEN its port is asked for
+        # WHEN F is pressed on a container THEN its port is requested
         await s.pilot.press("slash", *"toolbox", "enter", "F")
         await s.see(":forward --port")
         await s.pilot.press(*"80", "enter")
-        await s.see("here → port 80 of toolbox")
-        (made,) = s.app.main.forwards.open.values()
+        await s.see("→ port 80 of toolbox")
+        (forward,) = s.app.main.forwards.open.values()
         # THEN it works, and the list counts what passes
-        reader, writer = await asyncio.open_connection("127.0.0.1", made.local)
+        reader, writer = await asyncio.open_connection("127.0.0.1", forward.local)
         writer.write(b"GET / HTTP/1.1\r\n\r\n")
         assert await reader.read()
         writer.close()
         await s.line("forwards")
-        await s.see(f"127.0.0.1:{made.local}")
+        await s.see(f"127.0.0.1:{forward.local}")
         # WHEN it is closed there THEN it is gone
         await s.pilot.press("ctrl+d")
-        await s.see("No port is forwarded.")
+        await s.see("No port forwards.")
         assert not s.app.main.forwards.open
 
 
-async def test_a_port_that_makes_no_sense_is_refused_while_it_is_typed() -> None:
+async def test_invalid_port_is_rejected_while_typing() -> None:
     async with stage("containers") as s:
         s.app.main.edit_command("forward toolbox 7000")
         await s.pilot.press("0")
-        await s.see("70000 is no port; give PORT or PORT:LOCAL")
+        await s.see("70000 is not a valid port; use PORT or PORT:LOCAL")
 
 
-async def test_a_folder_is_walked_and_a_file_shown() -> None:
+async def test_directory_is_browsed_and_a_file_shown() -> None:
     async with stage("containers") as s:
         await s.pilot.press("slash", *"toolbox", "enter", "f")
         # THEN the root is listed, folders first
         await s.see("Containers › toolbox › /")
         await s.see("etc/")
-        # WHEN etc is opened THEN the text of the file under the cursor stands beside it
+        # WHEN etc is opened THEN the text of the file under the cursor is shown beside it
         await s.line("sort name")
         await s.pilot.press("slash", *"etc", "enter", "enter")
         await s.see("› /etc")
         await s.see("os-release")
         await s.pilot.press("slash", *"hostname", "enter")
         await s.see("Text")
-        # WHEN one goes up THEN the cursor is on the folder left
+        # WHEN the user goes up THEN the cursor is on the folder left
         await s.pilot.press("escape", "backspace")
         await s.see("toolbox › / ")
 
 
 @pytest.mark.parametrize("columns", [120, 100, 70])
-async def test_esc_goes_from_the_text_of_a_file_back_to_its_row(columns: int) -> None:
+async def test_esc_returns_from_the_file_text_to_its_row(columns: int) -> None:
     async with stage("containers") as s:
         # GIVEN the detail of a list at the top has the keys WHEN esc is pressed THEN the list has them
         await s.pilot.press("tab", "escape")
@@ -84,10 +84,10 @@ async def test_esc_goes_from_the_text_of_a_file_back_to_its_row(columns: int) ->
         await s.until(lambda: s.app.main.location.argument != "/etc", "the folder above")
 
 
-async def test_a_file_is_edited_and_a_change_made_meanwhile_is_shown(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_file_edit_is_written_and_detects_a_conflict(monkeypatch: pytest.MonkeyPatch) -> None:
     async with stage("containers") as s:
-        box = next(b for b in s.server.api.host.containers.values() if b["Name"] == "/toolbox")
-        files = files_of(s.server.api, box)
+        container = next(b for b in s.server.api.host.containers.values() if b["Name"] == "/toolbox")
+        files = files_of(s.server.api, container)
 
         async def edit(app: object, content: bytes, name: str) -> bytes:
             return content + b"mine\n"
@@ -100,7 +100,7 @@ async def test_a_file_is_edited_and_a_change_made_meanwhile_is_shown(monkeypatch
         await s.see("1  first")
         # WHEN it is edited THEN it is written, and shown as it is now
         await s.pilot.press("e")
-        await s.see("/note written, owner and mode kept")
+        await s.see("/note written, owner and mode preserved")
         await s.see("2  mine")
         assert files.read("/note") == "first\nmine\n"
         assert s.outcomes == ["done"]
@@ -109,17 +109,17 @@ async def test_a_file_is_edited_and_a_change_made_meanwhile_is_shown(monkeypatch
             files.write("/note", "theirs\n")
             return b"mine again\n"
 
-        # WHEN somebody else writes it meanwhile THEN that is shown, and nothing is written without a yes
+        # WHEN someone else writes it meanwhile THEN that is shown, and nothing is written without a yes
         monkeypatch.setattr("tui.screens.pages.files.edit_text", edit_late)
         await s.pilot.press("e")
-        await s.see("Write yours over it?")
+        await s.see("Overwrite their changes?")
         await s.see("+theirs")
         assert files.read("/note") == "theirs\n"
         await s.pilot.press("y")
         await s.until(lambda: files.read("/note") == "mine again\n", "the text")
 
 
-async def test_a_copy_into_a_folder_is_listed_there(tmp_path: Path) -> None:
+async def test_file_copied_into_a_directory_is_listed(tmp_path: Path) -> None:
     (tmp_path / "logo.svg").write_text("<svg/>")
     async with stage("containers") as s:
         await s.pilot.press("slash", *"cert-watcher", "enter", "f")
@@ -137,16 +137,16 @@ async def test_a_copy_into_a_folder_is_listed_there(tmp_path: Path) -> None:
         assert (tmp_path / "back").read_text() == "<svg/>"
 
 
-async def test_the_folder_above_is_not_copied_and_that_is_said() -> None:
+async def test_parent_directory_cannot_be_copied() -> None:
     async with stage("containers") as s:
         await s.pilot.press("slash", *"toolbox", "enter", "f")
         await s.see("etc/")
         await s.pilot.press("u")
-        await s.see("/ has no folder above")
+        await s.see("/ has no parent directory")
         await s.pilot.press("slash", *"etc", "enter", "enter")
         await s.see("os-release")
         await s.pilot.press("home", "o")
-        await s.see(".. is not copied; backspace goes to the folder above")
+        await s.see(".. cannot be copied; backspace goes to the parent directory")
 
 
 async def test_a_readonly_session_shows_files_and_writes_none() -> None:
@@ -160,15 +160,15 @@ async def test_a_readonly_session_shows_files_and_writes_none() -> None:
         await s.see("This session is read-only.")
 
 
-async def test_a_volume_is_browsed_where_a_container_has_it() -> None:
+async def test_volume_is_browsed_through_a_container_that_mounts_it() -> None:
     async with stage("containers") as s:
         await s.line("volumes edge_certificates")
         await s.see("used by 1 service")
         await s.pilot.press("f")
         await s.see("Containers › edge_traefik")
         await s.see("is volume edge_certificates")
-        # WHEN no container has a volume THEN a way is named
+        # WHEN no container mounts the volume THEN a workaround is suggested
         await s.line("volumes cache")
         await s.see("registry-cache")
         await s.pilot.press("f")
-        await s.see("no container has it")
+        await s.see("no container mounts it")

@@ -1,4 +1,4 @@
-"""Forms on the screen: opened by key, filled by typing and by pasted lines, sent, refused, kept as drafts."""
+"""Forms in the app: opened by key, filled by typing or pasting, submitted, refused, saved as drafts."""
 
 from __future__ import annotations
 
@@ -39,25 +39,25 @@ class Engine(NoEngine):
 
     def __init__(self, spec: dict[str, Any]) -> None:
         self.spec = spec
-        self.asked: list[str] = []
+        self.requests: list[str] = []
 
     async def call(self, *words: object, **_: object) -> Any:
-        self.asked.append(" ".join(map(str, words)))
+        self.requests.append(" ".join(map(str, words)))
         return {"ID": "s-web", "Version": {"Index": 31}, "Spec": copy.deepcopy(self.spec)}
 
 
 @dataclass
 class Sender:
-    """Stands for what sends: keeps what it was asked, and who hears of it."""
+    """A fake change flow that records requests and their callbacks."""
 
-    asked: list[Request] = field(default_factory=list)
+    requests: list[Request] = field(default_factory=list)
     on: Any = None
-    """The callbacks of the last one."""
+    """The callbacks of the last request."""
     read: Any = None
-    """The spec that the last form began with."""
+    """The spec that the last form started from."""
 
     def request(self, request: Request, targets: Any, *, on: Any, read: Any, **_: Any) -> None:
-        self.asked.append(request)
+        self.requests.append(request)
         self.on, self.read = on, read
 
     def with_goals(self, interest: Any) -> Any:
@@ -65,7 +65,7 @@ class Sender:
 
 
 def staged(**session: Any) -> tuple[DnetApp, Sender]:
-    """The app on three nodes, with a stand-in for what sends."""
+    """The app on three nodes, with a fake change flow."""
     app = make_app(live(world()), view="services", **session)
     cluster_of(app).engine = cast(Any, Engine(STORED))
     changes = Sender()
@@ -82,7 +82,7 @@ def paste(app: DnetApp, text: str) -> None:
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
-async def test_a_service_is_made_in_few_keys(size: tuple[int, int]) -> None:
+async def test_service_is_created_with_few_keys(size: tuple[int, int]) -> None:
     # GIVEN the list of services
     app, changes = staged()
     async with app.run_test(size=size) as pilot:
@@ -91,12 +91,12 @@ async def test_a_service_is_made_in_few_keys(size: tuple[int, int]) -> None:
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", *"shop", "ctrl+s")
-        # THEN that service is asked for
-        await until(pilot, lambda: bool(changes.asked))
-        assert render(changes.asked[0]) == "docker service create --name shop nginx"
-        assert "asking the engine" in screen_text(app)
-        # WHEN the engine took it
-        outcome = Outcome(changes.asked[0], OutcomeState.DONE, "Done.", responses=({"ID": "s-db"},))
+        # THEN that service is requested
+        await until(pilot, lambda: bool(changes.requests))
+        assert render(changes.requests[0]) == "docker service create --name shop nginx"
+        assert "waiting for the engine" in screen_text(app)
+        # WHEN the engine accepts it
+        outcome = Outcome(changes.requests[0], OutcomeState.DONE, "Done.", responses=({"ID": "s-db"},))
         changes.on.done(outcome)
         # THEN the list is there with it under the cursor
         await until(pilot, lambda: app.main.location.view == "services")
@@ -118,7 +118,7 @@ async def test_escape_goes_from_the_checks_to_the_fields() -> None:
         assert page(app).form is not None
 
 
-async def test_a_refusal_comes_back_to_the_filled_form() -> None:
+async def test_refusal_returns_to_the_filled_form() -> None:
     # GIVEN a form that was sent
     app, changes = staged()
     async with app.run_test(size=(100, 30)) as pilot:
@@ -126,7 +126,7 @@ async def test_a_refusal_comes_back_to_the_filled_form() -> None:
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", *"shop", "ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
+        await until(pilot, lambda: bool(changes.requests))
         # WHEN the engine refuses it
         changes.on.refused("The name is taken.", "name", "rpc error: name conflicts")
         # THEN both are at the field, and all that was typed is there
@@ -134,14 +134,14 @@ async def test_a_refusal_comes_back_to_the_filled_form() -> None:
         text = screen_text(app)
         assert "rpc error: name conflicts" in text
         assert "nginx" in text
-        # WHEN the name is mended THEN it can be sent again
+        # WHEN the name is fixed THEN it can be sent again
         await pilot.press("2", "ctrl+s")
-        await until(pilot, lambda: len(changes.asked) == 2)
-        assert changes.asked[1] == parse_line("docker service create --name shop2 nginx")
+        await until(pilot, lambda: len(changes.requests) == 2)
+        assert changes.requests[1] == parse_line("docker service create --name shop2 nginx")
 
 
-async def test_images_that_are_told_while_a_form_is_open_are_offered() -> None:
-    # GIVEN a new service, and the begin of an image that is not known so far
+async def test_images_that_arrive_while_a_form_is_open_are_suggested() -> None:
+    # GIVEN a new service, and the first letters of an image that is not listed yet
     app, _ = staged()
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
@@ -150,7 +150,7 @@ async def test_images_that_are_told_while_a_form_is_open_are_offered() -> None:
         await pilot.press(*"hs")
         await until(pilot, shows(app, "docker service create hs"))
         assert "hshar/webapp" not in screen_text(app)
-        # WHEN the images are told
+        # WHEN the images arrive
         cluster = cluster_of(app)
         image = Image(image_id="sha256:1", tags=("hshar/webapp:latest",))
         images = MappingProxyType({image.id: image})
@@ -161,7 +161,7 @@ async def test_images_that_are_told_while_a_form_is_open_are_offered() -> None:
         await until(pilot, shows(app, "docker service create hshar/webapp:latest"))
 
 
-async def test_what_is_wrong_is_gone_to_in_place_of_being_sent() -> None:
+async def test_submit_with_an_error_focuses_the_invalid_field() -> None:
     # GIVEN a port that web has
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
@@ -170,21 +170,21 @@ async def test_what_is_wrong_is_gone_to_in_place_of_being_sent() -> None:
         await until(pilot, shows(app, "new service"))
         paste(app, "sudo docker service create --name b -p 8080:80 nginx")
         await until(pilot, shows(app, "1 error"))
-        # WHEN it is sent all the same
+        # WHEN it is sent anyway
         await pilot.press("ctrl+s")
-        # THEN the cursor is in the field, and nothing was asked
+        # THEN the cursor is in the field, and nothing was sent
         form = page(app).form
         assert form is not None
         assert form.field is not None
         assert form.field.name == "publish"
-        assert changes.asked == []
-        # WHEN the offer is taken THEN it is sent
+        assert changes.requests == []
+        # WHEN the suggestion is taken THEN it is sent
         await pilot.press("ctrl+o", "ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        assert "8081:80" in render(changes.asked[0])
+        await until(pilot, lambda: bool(changes.requests))
+        assert "8081:80" in render(changes.requests[0])
 
 
-async def test_a_pasted_command_fills_a_form_as_a_shell_reads_it() -> None:
+async def test_pasted_command_is_parsed_like_a_shell_would() -> None:
     # GIVEN a new service
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
@@ -193,14 +193,14 @@ async def test_a_pasted_command_fills_a_form_as_a_shell_reads_it() -> None:
         await until(pilot, shows(app, "new service"))
         # WHEN a command over several lines is pasted, as terminals send it
         paste(app, "[ops@mgr ~]$ docker service create \\\r  --name b\u00a0-e 'K=1\r2' \\\r  nginx sleep 9")
-        await until(pilot, shows(app, "filled in from the line"))
+        await until(pilot, shows(app, "filled in from the command"))
         await pilot.press("ctrl+s")
         # THEN it is that command
-        await until(pilot, lambda: bool(changes.asked))
-        assert changes.asked == [parse_line("docker service create --name b -e 'K=1\n2' nginx sleep 9")]
+        await until(pilot, lambda: bool(changes.requests))
+        assert changes.requests == [parse_line("docker service create --name b -e 'K=1\n2' nginx sleep 9")]
 
 
-async def test_several_pasted_commands_leave_a_form_as_it_is() -> None:
+async def test_several_pasted_commands_leave_the_form_unchanged() -> None:
     # GIVEN a form with an image
     app, _ = staged()
     async with app.run_test(size=(160, 48)) as pilot:
@@ -210,8 +210,8 @@ async def test_several_pasted_commands_leave_a_form_as_it_is() -> None:
         await pilot.press(*"redis")
         # WHEN two commands are pasted
         paste(app, "$ docker service create --name a nginx\r$ docker service create --name b nginx\r")
-        # THEN both stand at the command line, where they are done one after the other
-        await until(pilot, shows(app, "2 commands do not fit into one form"))
+        # THEN both are shown at the command line, where they are done one after the other
+        await until(pilot, shows(app, "A form takes one command, not 2"))
         assert app.main.command.text.split("\n") == [f"docker service create --name {name} nginx" for name in "ab"]
         form = page(app).form
         assert form is not None
@@ -226,14 +226,14 @@ async def test_leaving_keeps_a_draft() -> None:
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", "tab")
-        # WHEN one leaves and comes again
+        # WHEN the form is left and reopened
         await pilot.press("escape")
         await until(pilot, shows(app, "━━ Services ━"))
         await pilot.press("n")
         # THEN it is as it was left, and says so
         await until(pilot, shows(app, "docker service create nginx"))
         assert "draft" in screen_text(app)
-        # WHEN it is begun anew THEN it is empty, with the cursor at its first field, and can be had back
+        # WHEN it is reset THEN it is empty, with the cursor in the first field, and the reset can be undone
         await pilot.press("ctrl+n")
         await until(pilot, lambda: "create nginx" not in screen_text(app))
         page = app.main.page
@@ -244,26 +244,26 @@ async def test_leaving_keeps_a_draft() -> None:
         await until(pilot, shows(app, "docker service create nginx"))
 
 
-async def test_an_edit_begins_from_what_is_stored_and_sends_what_differs() -> None:
+async def test_edit_starts_from_the_stored_spec_and_sends_the_diff() -> None:
     # GIVEN the cursor on web
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        await _to(pilot, app, "s-web")
+        await _select_service(pilot, app, "s-web")
         # WHEN it is edited
         await pilot.press("E")
-        await until(pilot, shows(app, "Everything that you do not change"))
-        assert "insertDefaults=false" in cast(Any, cluster_of(app).engine).asked[0]
+        await until(pilot, shows(app, "Only your changes are applied"))
+        assert "insertDefaults=false" in cast(Any, cluster_of(app).engine).requests[0]
         paste(app, "docker service update --env-add B=2 web")
-        # THEN what changes is told, with what it restarts
+        # THEN what changes is shown, with what it restarts
         await until(pilot, shows(app, "Restarts"))
         assert "env B" in screen_text(app)
         await pilot.press("ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        assert changes.asked[0] == parse_line("docker service update --env-add B=2 web")
+        await until(pilot, lambda: bool(changes.requests))
+        assert changes.requests[0] == parse_line("docker service update --env-add B=2 web")
         assert changes.read == STORED
-        # WHEN the engine took it THEN the list is there with the service under the cursor
-        changes.on.done(Outcome(changes.asked[0], OutcomeState.DONE, "Done."))
+        # WHEN the engine accepts it THEN the list is there with the service under the cursor
+        changes.on.done(Outcome(changes.requests[0], OutcomeState.DONE, "Done."))
         await until(pilot, lambda: app.main.location.view == "services")
         assert app.main.location.cursor == Key(Kind.SERVICE, "s-web")
 
@@ -276,7 +276,7 @@ async def test_an_edit_keeps_the_name_of_a_service_that_is_removed() -> None:
         key = Key(Kind.SERVICE, "s-web")
         app.main.go(form_location("service-edit", key))
         await until(pilot, shows(app, "web › edit"))
-        # WHEN somebody removes it
+        # WHEN someone removes it
         cluster = cluster_of(app)
         services = {id: service for id, service in cluster.snapshot.services.items() if id != "s-web"}
         snapshot = replace(cluster.snapshot, services=MappingProxyType(services))
@@ -288,87 +288,87 @@ async def test_an_edit_keeps_the_name_of_a_service_that_is_removed() -> None:
         assert "s-web" not in screen_text(app)
 
 
-async def test_two_changes_of_one_service_are_put_together() -> None:
+async def test_conflicting_edits_are_merged() -> None:
     # GIVEN an edit of web that was sent
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        await _to(pilot, app, "s-web")
+        await _select_service(pilot, app, "s-web")
         await pilot.press("E")
-        await until(pilot, shows(app, "Everything that you do not change"))
+        await until(pilot, shows(app, "Only your changes are applied"))
         paste(app, "docker service update --env-add A=2 --label-add mine=1 web")
         await pilot.press("ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        # WHEN somebody else has changed the same variable, and the replicas
+        await until(pilot, lambda: bool(changes.requests))
+        # WHEN someone else has changed the same variable, and the replicas
         theirs = copy.deepcopy(STORED)
         theirs["TaskTemplate"]["ContainerSpec"]["Env"] = ["A=9"]
         theirs["Mode"]["Replicated"]["Replicas"] = 5
-        changes.on.conflict(_conflict(changes.asked[0], theirs))
+        changes.on.conflict(_conflict(changes.requests[0], theirs))
         # THEN the three are side by side, and it cannot be sent before one is chosen
-        await until(pilot, shows(app, "was changed meanwhile"))
+        await until(pilot, shows(app, "was changed while you were editing"))
         assert "A=9" in screen_text(app)
         await pilot.press("ctrl+s")
-        assert len(changes.asked) == 1
+        assert len(changes.requests) == 1
         # WHEN mine is chosen
         await pilot.press("2", "ctrl+s")
         # THEN mine is sent, on theirs
-        await until(pilot, lambda: len(changes.asked) == 2)
-        assert changes.asked[1] == parse_line("docker service update --env-add A=2 --label-add mine=1 web")
+        await until(pilot, lambda: len(changes.requests) == 2)
+        assert changes.requests[1] == parse_line("docker service update --env-add A=2 --label-add mine=1 web")
         assert changes.read == theirs
 
 
-async def test_what_is_not_chosen_yet_is_said_in_whole_words_in_a_narrow_terminal() -> None:
+async def test_conflict_page_is_not_truncated_in_a_narrow_terminal() -> None:
     # GIVEN an edit of web that was sent from 80x24
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        await _to(pilot, app, "s-web")
+        await _select_service(pilot, app, "s-web")
         await pilot.press("E")
-        await until(pilot, shows(app, "Everything that you do not change"))
+        await until(pilot, shows(app, "Only your changes are applied"))
         paste(app, "docker service update --env-add A=2 web")
         await pilot.press("ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        # WHEN somebody else has changed the same variable
+        await until(pilot, lambda: bool(changes.requests))
+        # WHEN someone else has changed the same variable
         theirs = copy.deepcopy(STORED)
         theirs["TaskTemplate"]["ContainerSpec"]["Env"] = ["A=9"]
-        changes.on.conflict(_conflict(changes.asked[0], theirs))
-        # THEN what can be chosen is not cut, and nobody is told that all is as wanted
+        changes.on.conflict(_conflict(changes.requests[0], theirs))
+        # THEN the choices are not truncated, and the page does not claim that there is nothing to send
         await until(pilot, shows(app, "? 1 or 2"))
         text = screen_text(app)
-        assert "YOU READ " in text
+        assert "ORIGINAL " in text
         assert "nothing to send" not in text
         # WHEN theirs is chosen THEN there is nothing left to send
         await pilot.press("1")
         await until(pilot, shows(app, "nothing to send"))
 
 
-async def test_a_change_of_what_no_field_holds_is_not_asked_about() -> None:
+async def test_conflict_outside_the_form_fields_is_merged_silently() -> None:
     # GIVEN an edit of web that was sent
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        await _to(pilot, app, "s-web")
+        await _select_service(pilot, app, "s-web")
         await pilot.press("E")
-        await until(pilot, shows(app, "Everything that you do not change"))
+        await until(pilot, shows(app, "Only your changes are applied"))
         paste(app, "docker service update --env-add A=2 web")
         await pilot.press("ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        # WHEN something that this program has no field for is another
+        await until(pilot, lambda: bool(changes.requests))
+        # WHEN a setting that has no field was changed
         theirs = copy.deepcopy(STORED)
         theirs["Later"] = {"new": True}
-        changes.on.conflict(_conflict(changes.asked[0], theirs))
+        changes.on.conflict(_conflict(changes.requests[0], theirs))
         # THEN the same is sent again, on theirs
-        await until(pilot, lambda: len(changes.asked) == 2)
-        assert changes.asked[1] == changes.asked[0]
+        await until(pilot, lambda: len(changes.requests) == 2)
+        assert changes.requests[1] == changes.requests[0]
         assert changes.read == theirs
 
 
-async def test_a_copy_begins_with_all_but_the_name() -> None:
+async def test_duplicate_copies_everything_but_the_name() -> None:
     # GIVEN the cursor on web
     app, _ = staged()
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        await _to(pilot, app, "s-web")
+        await _select_service(pilot, app, "s-web")
         # WHEN it is duplicated
         await pilot.press("D")
         await until(pilot, shows(app, "--env A=1"))
@@ -384,14 +384,14 @@ async def test_a_read_only_session_opens_no_form() -> None:
     app, _ = staged(readonly=True)
     async with app.run_test(size=(100, 30)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        # WHEN a new service is asked for THEN it is refused, with the reason
+        # WHEN a new service is requested THEN it is refused, with the reason
         await pilot.press("n")
         await until(pilot, shows(app, "read-only"))
         assert app.main.location.view == "services"
 
 
-async def _to(pilot: Any, app: DnetApp, id: str) -> None:
-    """The cursor to a service."""
+async def _select_service(pilot: Any, app: DnetApp, id: str) -> None:
+    """Moves the cursor to a service."""
     at: Callable[[], bool] = lambda: app.main.page.targets == (Key(Kind.SERVICE, id),)  # noqa: E731
     await pilot.press("g")
     for _ in range(10):
@@ -404,10 +404,10 @@ async def _to(pilot: Any, app: DnetApp, id: str) -> None:
 def _conflict(request: Request, theirs: dict[str, Any]) -> Outcome:
     target = SpecChange("service", "s-web", "web", 40, theirs, theirs)
     retry = Compiled(request, (ApiCall("POST", "/services/s-web/update?version=40", theirs),), (), (target,))
-    return Outcome(request, OutcomeState.CONFLICT, "web was changed by somebody else meanwhile.", retry=retry)
+    return Outcome(request, OutcomeState.CONFLICT, "web was changed by someone else in the meantime.", retry=retry)
 
 
-async def test_a_network_that_is_not_there_is_made_on_the_way() -> None:
+async def test_missing_network_is_created_from_the_service_form() -> None:
     # GIVEN a service form
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
@@ -425,29 +425,29 @@ async def test_a_network_that_is_not_there_is_made_on_the_way() -> None:
         await until(pilot, shows(app, "docker service create --name cache --network back nginx"))
         await until(pilot, shows(app, "+ create “back”"))
         assert app.main.create_and_return is None
-        # WHEN it is taken again, and made under another name
+        # WHEN it is taken again, and created under another name
         await pilot.press("tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         form = page(app).form
         assert form is not None
         form.go("NETWORK", -1)
         await pilot.press("end", *"end", "ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        assert render(changes.asked[-1]) == "docker network create --driver overlay backend"
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
-        # THEN one is back where it was wanted, and it is taken
+        await until(pilot, lambda: bool(changes.requests))
+        assert render(changes.requests[-1]) == "docker network create --driver overlay backend"
+        changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
+        # THEN the service form is back, with the new network filled in
         await until(pilot, shows(app, "docker service create --name cache --network backend nginx"))
         assert app.main.location.argument == "service-create"
         form = page(app).form
         assert form is not None
         assert form.field is not None
         assert form.field.name == "network"
-        # AND the way back from there leads to the list
+        # AND esc returns to the list
         await pilot.press("escape")
         await until(pilot, lambda: app.main.location.view == "services")
 
 
-async def test_what_was_begun_of_a_network_before_another_one_was_created_is_there_after_it() -> None:
+async def test_network_draft_survives_creating_another_network() -> None:
     # GIVEN the draft of a network, and a service that wants another one
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
@@ -460,17 +460,17 @@ async def test_what_was_begun_of_a_network_before_another_one_was_created_is_the
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", "tab", "tab", *"back", "up", "tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
-        # WHEN that one is made
+        # WHEN that one is created
         await pilot.press("ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
+        await until(pilot, lambda: bool(changes.requests))
+        changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         await until(pilot, shows(app, "docker service create --network back nginx"))
         # THEN the draft is as it was
         app.main.go(form_location("network-create"))
-        await until(pilot, shows(app, "docker network create older"))
+        await until(pilot, shows(app, "docker network create --driver overlay older"))
 
 
-async def test_a_line_that_names_no_network_makes_it_and_goes_on() -> None:
+async def test_missing_network_is_created_from_the_command_line() -> None:
     # GIVEN a line whose network is not there
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
@@ -483,12 +483,12 @@ async def test_a_line_that_names_no_network_makes_it_and_goes_on() -> None:
         await pilot.press("escape")
         await until(pilot, lambda: app.main.command.text == "service create --network back")
         assert app.main.location.view == "services"
-        # WHEN it is made THEN the line goes on behind the name
+        # WHEN it is created THEN typing continues after its name
         await pilot.press("tab")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         await pilot.press("ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
+        await until(pilot, lambda: bool(changes.requests))
+        changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         await until(pilot, lambda: app.main.command.is_open)
         await pilot.press(*"nginx")
         assert app.main.command.text == "service create --network back nginx"
@@ -510,16 +510,16 @@ async def test_a_draft_outlives_the_program_without_its_secrets(tmp_path: Path) 
     async with app.run_test(size=(120, 40)) as pilot:
         await half_fill(app, pilot)
     # THEN no file has the secret, and others may not read them
-    (kept,) = (tmp_path / "drafts").iterdir()
-    assert b"hunter2" not in kept.read_bytes()
-    assert kept.stat().st_mode & 0o777 == 0o600
+    (draft_file,) = (tmp_path / "drafts").iterdir()
+    assert b"hunter2" not in draft_file.read_bytes()
+    assert draft_file.stat().st_mode & 0o777 == 0o600
     # WHEN the program is started again, and the form opened
     app, changes = staged(journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("n")
-        # THEN all is there but the secret, and that is said at its field
-        await until(pilot, shows(app, "The secret was left out"))
+        # THEN all is there but the secret, and that is reported at its field
+        await until(pilot, shows(app, "The secret was not saved"))
         current = page(app).form
         assert current is not None
         assert current.values["name"] == ("shop",)
@@ -527,17 +527,17 @@ async def test_a_draft_outlives_the_program_without_its_secrets(tmp_path: Path) 
         assert current.values["env"] == ("DB_PASSWORD=***", "TZ=UTC")
         # AND nothing is sent before it is filled in
         await pilot.press("ctrl+s", "ctrl+s")
-        assert not changes.asked
+        assert not changes.requests
         current.set("env", ("DB_PASSWORD=hunter3", "TZ=UTC"))
         # WHEN it is sent and done
         await pilot.press("ctrl+s")
-        changes.on.done(Outcome(changes.asked[0], OutcomeState.DONE, "Created."))
+        changes.on.done(Outcome(changes.requests[0], OutcomeState.DONE, "Created."))
         await until(pilot, lambda: page(app).form is None)
     # THEN the draft is gone
     assert list((tmp_path / "drafts").iterdir()) == []
 
 
-async def test_a_draft_of_an_edit_is_put_over_what_is_there_now(tmp_path: Path) -> None:
+async def test_edit_draft_is_applied_on_top_of_the_current_spec(tmp_path: Path) -> None:
     # GIVEN an edit of web with another image, left by a lost terminal
     app, _ = staged(journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(120, 40)) as pilot:
@@ -546,24 +546,24 @@ async def test_a_draft_of_an_edit_is_put_over_what_is_there_now(tmp_path: Path) 
         await until(pilot, lambda: page(app).form is not None and page(app).form.gathered.original is not None)
         page(app).form.set("IMAGE", ("shop/web:2",))
         await pilot.press("end")
-    # WHEN somebody scaled it meanwhile, and the edit is opened in another run
+    # WHEN someone scaled it meanwhile, and the edit is opened in another run
     app, _ = staged(journal=tmp_path / "journal.jsonl")
     cluster_of(app).engine = cast(Any, Engine({**STORED, "Mode": {"Replicated": {"Replicas": 7}}}))
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         app.main.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
         await until(pilot, lambda: page(app).form is not None and page(app).form.touched)
-        # THEN the draft's image stands beside the replicas of now
+        # THEN the form has the draft's image and the current replica count
         values = page(app).form.values
         assert (values["IMAGE"], values["replicas"]) == (("shop/web:2",), ("7",))
 
 
-async def test_quitting_asks_where_a_form_is_half_filled(tmp_path: Path) -> None:
+async def test_quit_prompts_if_a_form_is_half_filled(tmp_path: Path) -> None:
     # GIVEN a half-filled form
     app, _ = staged(journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(120, 40)) as pilot:
         await half_fill(app, pilot)
-        # WHEN quit is pressed, THEN it is asked, with what becomes of the form
+        # WHEN quit is pressed, THEN a prompt says what happens to the form
         await pilot.press("ctrl+q")
         await until(pilot, shows(app, "kept as a draft, without its secrets"))
         assert app.is_running

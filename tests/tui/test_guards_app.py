@@ -1,4 +1,4 @@
-"""Questions on the screen before swapped ports, and before changes without the user's configuration."""
+"""Confirmation prompts for swapped ports and for changes made without the user's configuration."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.forwards import Dialer
 from tests.tui.test_changing_app import stage
 
 
-async def test_swapped_ports_are_offered_the_other_way_round(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_reversed_ports_prompt_to_swap_them(monkeypatch: pytest.MonkeyPatch) -> None:
     async def open_ports(*_: object) -> dict[int, tuple[str, ...]]:
         return {80: ("0.0.0.0",)}
 
@@ -23,13 +23,13 @@ async def test_swapped_ports_are_offered_the_other_way_round(monkeypatch: pytest
         await s.see("Swap the ports?")
         assert not s.app.main.forwards.open
         await s.pilot.press("y")
-        await s.see(f"127.0.0.1:{free} here → port 80 of toolbox")
+        await s.see(f"local 127.0.0.1:{free} → port 80 of toolbox")
         (opened,) = s.app.main.forwards.open.values()
         assert opened.users is None
 
 
 @pytest.mark.parametrize(
-    ("words", "sentence"),
+    ("args", "message"),
     [
         ("--local=9000 toolbox --port 80", "Forwards local port 9000 → port 80 of toolbox"),
         ("toolbox --port 80 --port 81", "--port is given twice"),
@@ -37,34 +37,34 @@ async def test_swapped_ports_are_offered_the_other_way_round(monkeypatch: pytest
         ("toolbox 80 --locl 1", "not --locl"),
     ],
 )
-async def test_the_line_shows_the_direction(words: str, sentence: str) -> None:
+async def test_forward_command_previews_its_direction_or_error(args: str, message: str) -> None:
     async with stage("containers") as s:
-        s.app.main.edit_command(f"forward {words}")
+        s.app.main.edit_command(f"forward {args}")
         await s.pilot.press("space")
-        await s.see(sentence)
+        await s.see(message)
 
 
-async def test_the_first_change_without_the_configuration_is_asked_about_once() -> None:
-    async with stage() as s:
+async def test_missing_config_prompts_once_before_the_first_change() -> None:
+    async with stage("containers") as s:
         s.app.main.config_missing = True
         await s.until(lambda: bool(s.app.main.ctx.snapshot.containers), "the container to copy into")
         for line in ("cp /etc/hostname webapp1:/tmp/a", "scale webapp1=5"):
             await s.line(line)
-            await s.see("Make changes without your guards?")
+            await s.see("Make changes without safeguards?")
             await s.pilot.press("n")
             await s.see("cancelled, nothing was changed")
         assert (s.replicas("webapp1"), s.outcomes) == (3, [])
         await s.line("scale webapp1=5")
-        await s.see("Make changes without your guards?")
+        await s.see("Make changes without safeguards?")
         await s.pilot.press("y")
         await s.see("webapp1 scaled from 3 to 5")
         await s.line("scale webapp1=6")
         await s.see("webapp1 scaled from 5 to 6")
 
 
-async def test_a_change_that_comes_by_no_action_is_asked_about_too() -> None:
+async def test_missing_config_also_prompts_for_direct_changes() -> None:
     async with stage() as s:
         s.app.main.config_missing = True
         s.app.main.change("docker service scale webapp1=5", targets=())
-        await s.see("Make changes without your guards?")
+        await s.see("Make changes without safeguards?")
         assert s.replicas("webapp1") == 3

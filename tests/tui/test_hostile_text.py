@@ -1,4 +1,4 @@
-"""Hostile names, labels and errors on a real terminal: every byte that comes out is looked at."""
+"""Hostile names, labels and errors on a real terminal: every output byte is checked."""
 
 from __future__ import annotations
 
@@ -49,19 +49,19 @@ def test_no_control_character_is_written(written: bytes) -> None:
     assert re.findall(r"[\x00-\x09\x0b\x0c\x0e-\x1f\x7f-\x9f]", text) == []
 
 
-def test_nothing_turns_or_hides_text(written: bytes) -> None:
+def test_no_bidi_or_invisible_character_is_written(written: bytes) -> None:
     text = written.decode()
     assert re.findall(r"[\u061c\u200b-\u200f\u202a-\u202e\u2060-\u206f\ufeff\ufe00-\ufe0f]", text) == []
 
 
-def test_what_was_hostile_is_seen_as_text(written: bytes) -> None:
-    # THEN the glyphs that stand for it are there, and markup is plain text
+def test_hostile_input_is_shown_as_plain_text(written: bytes) -> None:
+    # THEN replacement glyphs are shown, and markup is plain text
     text = visible(written).decode()
     for seen in ("␛]52;c;", "␇", "�", "[bold red]markup"):
         assert seen in text
 
 
-def test_ascii_means_ascii() -> None:
+def test_ascii_mode_writes_only_ascii() -> None:
     # WHEN only ASCII may be drawn
     written = run("ascii", TERM="xterm-256color")
     # THEN no other byte is written, and symbols have become letters
@@ -73,7 +73,7 @@ def sgr(written: bytes) -> set[bytes]:
     return {match[1] for match in re.finditer(rb"\x1b\[([0-9;]*)m", written)}
 
 
-def test_256_colours_are_the_ones_chosen_by_hand() -> None:
+def test_256_colour_mode_uses_the_fixed_indices() -> None:
     # GIVEN a terminal of 256 colours, as is usual over SSH
     codes = b" ".join(sgr(run(TERM="xterm-256color")))
     # THEN text, background, accent, errors and bars have exactly their indices, and nothing is sent as 24 bit
@@ -83,10 +83,10 @@ def test_256_colours_are_the_ones_chosen_by_hand() -> None:
     assert b"48;2;" not in codes
 
 
-def test_24_bit_colours_are_the_designs() -> None:
+def test_24_bit_mode_uses_the_exact_theme_colours() -> None:
     # GIVEN 24 bit colour, asked for by an option
     codes = b" ".join(sgr(run("truecolor", TERM="xterm-256color")))
-    # THEN text, background and cursor row are exactly the design's
+    # THEN text, background and cursor row have exactly the theme's colours
     for code in (b"38;2;214;221;231", b"48;2;15;19;26", b"48;2;26;52;78"):
         assert code in codes, code
 

@@ -48,14 +48,14 @@ def test_a_narrow_rule_loses_the_right_text_first() -> None:
     assert plain(rule_line(words("Containers"), (), 10, False, False, {})) == "── Con… ──"
 
 
-def test_joints_stand_on_the_line_and_never_on_text() -> None:
+def test_joints_are_drawn_on_the_line_never_on_text() -> None:
     row = rule_line(words("abc"), (), 20, False, False, {0: "├", 4: "┴", 12: "┬", 19: "┤"})
     assert plain(row) == "├─ abc ─────┬──────┤"
 
 
 @settings(deadline=None)
 @given(st.text("ab日 ", max_size=30), st.text("cd日", max_size=20), st.integers(0, 60), st.booleans())
-def test_a_rule_is_as_wide_as_it_must_be(left: str, right: str, width: int, active: bool) -> None:
+def test_rule_has_exactly_the_requested_width(left: str, right: str, width: int, active: bool) -> None:
     row = rule_line(words(left), words(right) if right else (), width, active, False, {3: "┬", 50: "┴"})
     if width >= 8:
         assert line_width(row) == width
@@ -74,7 +74,7 @@ def test_a_rule_is_as_wide_as_it_must_be(left: str, right: str, width: int, acti
         (3, "● l"),
     ],
 )
-def test_a_bar_drops_in_its_order(width: int, shown: str) -> None:
+def test_bar_drops_items_in_priority_order(width: int, shown: str) -> None:
     left = [BarItem(words("dnet "), "home"), BarItem(words("prod "), drop=2), BarItem(words("nodes 8 "), drop=1)]
     right = [BarItem(words("● live"), "live")]
     text = [" "] * width
@@ -83,7 +83,7 @@ def test_a_bar_drops_in_its_order(width: int, shown: str) -> None:
     assert "".join(text) == shown
 
 
-async def test_what_is_clicked_on_a_bar_is_told() -> None:
+async def test_bar_posts_a_message_for_the_clicked_item() -> None:
     app = WidgetApp(Bar)
     async with app.run_test(size=(40, 3)) as pilot:
         bar = app.query_one(Bar)
@@ -95,16 +95,16 @@ async def test_what_is_clicked_on_a_bar_is_told() -> None:
         assert screen_text(app)[0] == " 1 Overview  2 Nodes" + " " * 18 + " x"
         for x in (2, 14, 39, 30):
             await pilot.click(Bar, offset=(x, 0))
-        assert app.heard == [("act", "overview"), ("act", "nodes"), ("act", "x")]
+        assert app.received == [("act", "overview"), ("act", "nodes"), ("act", "x")]
 
 
-def quiet(widget: Any, monkeypatch: pytest.MonkeyPatch) -> list[Any]:
+def record_refreshes(widget: Any, monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     calls: list[Any] = []
-    monkeypatch.setattr(widget, "refresh", lambda *asked, **_: calls.append(asked))
+    monkeypatch.setattr(widget, "refresh", lambda *regions, **_: calls.append(regions))
     return calls
 
 
-async def test_nothing_is_drawn_again_if_nothing_changed(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unchanged_widgets_are_not_redrawn(monkeypatch: pytest.MonkeyPatch) -> None:
     app = WidgetApp(Bar, TitleRule, VLine, EventStrip)
     async with app.run_test(size=(40, 10)) as pilot:
         bar, rule = app.query_one(Bar), app.query_one(TitleRule)
@@ -112,27 +112,27 @@ async def test_nothing_is_drawn_again_if_nothing_changed(monkeypatch: pytest.Mon
         events = [words(f"event {number}") for number in range(3)]
         strip.show(events)
         await pilot.pause()
-        calls = [quiet(widget, monkeypatch) for widget in (bar, rule, line, strip)]
+        calls = [record_refreshes(widget, monkeypatch) for widget in (bar, rule, line, strip)]
         for _ in range(2):
             bar.show([BarItem(words("x"))], base="on_prodbar")
             rule.show(words("title"), words("right"), active=True, warn=True, joints={3: "┬"})
             rule.show(active=True)
             line.show({1: "┤"})
             strip.show([events[0], words("other"), events[2]])
-        # THEN each was drawn once, of the events only the row that is another
+        # THEN each was drawn once, and of the events only the changed row
         assert [len(each) for each in calls] == [1, 1, 1, 1]
         assert calls[3] == [(Region(0, 1, 40, 1),)]
         assert rule.active
 
 
-async def test_the_mouse_on_rules_and_events() -> None:
+async def test_clicks_on_rules_and_events_post_messages() -> None:
     app = WidgetApp(TitleRule, EventStrip)
     async with app.run_test(size=(40, 10)) as pilot:
         app.query_one(EventStrip).show([words("one"), words("two")])
         await pilot.click(TitleRule, offset=(7, 0))
         await pilot.click(EventStrip, offset=(7, 1))
         await pilot.click(EventStrip, offset=(7, 5))
-        assert app.heard == ["rule", ("event", 1)]
+        assert app.received == ["rule", ("event", 1)]
         assert screen_text(app)[1:3] == ["  one", "  two"]
 
 
@@ -144,7 +144,7 @@ async def test_a_line_between_panes_has_joints() -> None:
         assert screen_text(app) == ["│", "┤", "│", "│"]
 
 
-async def test_ascii_is_a_switch_of_the_painter() -> None:
+async def test_painter_transliterates_in_ascii_mode() -> None:
     app = WidgetApp(TitleRule, ascii=True)
     async with app.run_test(size=(30, 2)) as pilot:
         app.query_one(TitleRule).show(words("Nodes › grün 日"), words("● live"), active=True)
@@ -152,7 +152,7 @@ async def test_ascii_is_a_switch_of_the_painter() -> None:
         assert screen_text(app)[0] == "== Nodes > grun ?? = o live =="
 
 
-def test_a_strip_is_made_once_and_is_the_same_object() -> None:
+def test_equal_rows_share_a_cached_strip() -> None:
     painter = Painter(palette(ColorMode()))
     row = words("abc")
     assert painter.strip(row, 10) is painter.strip(words("abc"), 10)
@@ -160,7 +160,7 @@ def test_a_strip_is_made_once_and_is_the_same_object() -> None:
     assert painter.strip(row, 10, "on_sel") is not painter.strip(row, 10)
 
 
-def test_strips_are_not_kept_for_ever() -> None:
+def test_strip_cache_is_bounded() -> None:
     painter = Painter(palette(ColorMode()))
     for number in range(10_000):
         painter.strip(words(str(number)), 10)

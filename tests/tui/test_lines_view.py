@@ -1,4 +1,4 @@
-"""Scrolling text: what is drawn, kept, searched."""
+"""The scrolling text view: redrawing, scroll position, search."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def shown(pilot: Pilot[Any]) -> list[str]:
 async def test_only_lines_that_differ_are_drawn(monkeypatch: pytest.MonkeyPatch) -> None:
     async with view_of(numbered(8)) as (_, view):
         regions: list[Region] = []
-        monkeypatch.setattr(view, "refresh", lambda *asked, **_: regions.extend(asked))
+        monkeypatch.setattr(view, "refresh", lambda *dirty, **_: regions.extend(dirty))
         # WHEN the same comes again, and then with one line changed and one more
         view.show(numbered(8))
         assert regions == []
@@ -72,7 +72,7 @@ async def test_keys_scroll(steps: list[str], top: int) -> None:
         assert shown(pilot)[0] == f"line {top}"
 
 
-async def test_a_wrong_step_is_an_error() -> None:
+async def test_unknown_step_is_an_error() -> None:
     async with view_of([]) as (_, view):
         with pytest.raises(LookupError):
             view.move("around")
@@ -106,29 +106,29 @@ async def test_wide_lines_scroll_sideways() -> None:
         assert shown(pilot)[0].startswith("01234")
 
 
-async def test_a_search_goes_through_all_places_round_the_end() -> None:
+async def test_search_visits_all_matches_and_wraps_around() -> None:
     lines = numbered(50)
     async with view_of(lines) as (pilot, view):
-        # WHEN something is looked for THEN the first place from the top of the view is shown
+        # WHEN searching THEN the first match from the top of the view is shown
         view.move("page-down")
         assert view.search("line 4") == 11
         assert (view.current, view.current_line) == (2, 40)
         await pilot.pause()
         assert "line 40" in shown(pilot)
-        # WHEN it goes on past the end THEN it begins anew; backwards as well
+        # WHEN stepping past either end THEN the search wraps around
         view.step(-1)
         assert view.current_line == 4
         view.step(-1)
         assert view.current_line == 49
         view.step(1)
         assert view.current_line == 4
-        # WHEN nothing is looked for any more THEN nothing is marked
+        # WHEN the search is cleared THEN nothing is highlighted
         assert view.search("") == 0
         assert view.step(1) == 0
         assert view.current_line is None
 
 
-async def test_a_search_goes_on_in_new_text() -> None:
+async def test_search_is_reapplied_to_new_text() -> None:
     async with view_of(numbered(5)) as (_, view):
         view.search("line")
         view.step(1)
@@ -143,7 +143,7 @@ async def test_a_search_goes_on_in_new_text() -> None:
 async def test_mouse_and_size() -> None:
     async with view_of(numbered(50)) as (pilot, view):
         await pilot.click(LinesView, offset=(4, 3))
-        assert pilot.app.heard == [("line", 3)]  # type: ignore[attr-defined]
+        assert pilot.app.received == [("line", 3)]  # type: ignore[attr-defined]
         view._wheel(3)
         assert view.top == 3
         await pilot.mouse_down(LinesView, offset=(29, 9))
@@ -155,7 +155,7 @@ async def test_mouse_and_size() -> None:
         assert (view.top, view.text_width) == (0, 47)
 
 
-async def test_a_line_can_be_brought_into_sight() -> None:
+async def test_reveal_scrolls_a_line_into_view() -> None:
     async with view_of(numbered(50)) as (_, view):
         view.reveal(30)
         assert view.top == 21
@@ -167,7 +167,7 @@ def test_case_matters_only_with_a_capital() -> None:
     assert len(find(lines, "Error")) == 1
 
 
-def test_a_place_may_lie_over_several_styles() -> None:
+def test_match_may_span_several_styles() -> None:
     line: Line = (("shop/", "muted"), ("worker", ""), (":1.10", "bold"))
     (match,) = find([line], "p/wor")
     assert marked(line, [(match.start, match.end, HIT)]) == (
@@ -185,7 +185,7 @@ def test_a_place_may_lie_over_several_styles() -> None:
     st.text("abİß", min_size=1, max_size=2),
 )
 def test_marking_never_changes_the_text(spans: list[tuple[str, str]], needle: str) -> None:
-    # GIVEN any line WHEN all places of anything are marked THEN the text is the same, and the places hold it
+    # GIVEN any line WHEN all matches are highlighted THEN the text is unchanged, and each match holds the query
     line = tuple(spans)
     matches = find([line], needle)
     styles = [HIT, CURRENT]

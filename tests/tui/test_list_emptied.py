@@ -1,4 +1,4 @@
-"""A list that is narrowed to one row, whose object is removed: nothing tells of it as if it were there."""
+"""A list filtered to one row whose object is then removed: no pane still shows the object."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ _FIELDS: dict[Kind, str] = {kind: f"{kind.value}s" for kind in Kind if kind not 
 def _snapshot() -> Any:
     volume = Volume(name="data", driver="local", node_id="mgr")
     image = Image(image_id="sha256:aa", tags=("nginx:1",), node_id="mgr")
-    known = world()
-    listed = MappingProxyType({**known.listed, Kind.VOLUME: NOW, Kind.IMAGE: NOW})
+    base = world()
+    listed = MappingProxyType({**base.listed, Kind.VOLUME: NOW, Kind.IMAGE: NOW})
     more = {"volumes": MappingProxyType({volume.key.id: volume}), "images": MappingProxyType({image.key.id: image})}
-    return live(replace(known, listed=listed, **cast(Any, more)))
+    return live(replace(base, listed=listed, **cast(Any, more)))
 
 
 @pytest.mark.parametrize(("size", "bigger"), [((80, 24), 0), ((80, 24), 1), ((80, 24), 2), ((160, 48), 0)])
 @pytest.mark.parametrize(
     "view", ["services", "tasks", "nodes", "networks", "containers", "volumes", "images", "configs", "secrets"]
 )
-async def test_what_is_gone_is_told_of_nowhere(view: str, size: tuple[int, int], bigger: int) -> None:
-    # GIVEN a list narrowed to one row, in each division of the screen
+async def test_removed_object_is_shown_nowhere(view: str, size: tuple[int, int], bigger: int) -> None:
+    # GIVEN a list filtered to one row, in each layout
     snapshot = _snapshot()
     app = make_app(snapshot, view=view)
     async with app.run_test(size=size) as pilot:
@@ -40,24 +40,24 @@ async def test_what_is_gone_is_told_of_nowhere(view: str, size: tuple[int, int],
         for _ in range(bigger):
             app.main.cycle_detail()
         key = page.table.keys[0]
-        things = getattr(snapshot, _FIELDS[key.kind])
-        name = getattr(things[key.id], "name", "") or key.id
+        objects = getattr(snapshot, _FIELDS[key.kind])
+        name = getattr(objects[key.id], "name", "") or key.id
         page.set_filter(name)
         await until(pilot, lambda: page.table.shown < page.table.total or page.table.total == 1)
         gone = set(page.table.keys)
-        # WHEN what is in it goes
-        left = {id: thing for id, thing in things.items() if thing.key not in gone}
+        # WHEN its object is removed
+        left = {id: obj for id, obj in objects.items() if obj.key not in gone}
         after = replace(snapshot, **{_FIELDS[key.kind]: MappingProxyType(left)})
         cluster_of(app).change(after, Changes(keys=frozenset(gone)))
         await until(pilot, lambda: page.table.shown == 0)
-        # THEN neither title nor facts tell of it, and no line is copied of it
+        # THEN neither the title nor the detail shows it, and no command is copied for it
         assert page.shown is None
         assert page.shown_key is None
-        said = [text for line in page.detail.lines for text, _ in line]
-        assert said == ([f"Nothing matches /{name}."] if page.has_detail and left else [])
-        if said:
+        detail_texts = [text for line in page.detail.lines for text, _ in line]
+        assert detail_texts == ([f"Nothing matches /{name}."] if page.has_detail and left else [])
+        if detail_texts:
             await until(pilot, lambda: f"Nothing matches /{name}." in screen_text(app))
-        # AND not after another division of the screen either
+        # AND not after a layout change either
         app.main.cycle_detail()
         await pilot.pause()
         assert page.shown is None

@@ -17,27 +17,31 @@ from tui.widgets import table
 
 
 def busy(**cpu: float) -> NodeLoad:
-    """A node whose containers have so much CPU."""
+    """A node whose containers have the given CPU usage."""
     loads = {(name * 12)[:12]: Load(value, 1 << 30, 2 << 30, 100.0, 2000.0) for name, value in cpu.items()}
-    return NodeLoad(containers=loads, at=5.0, every=2.0, cost=0.4, by="python", cores=4, cpu=sum(cpu.values()))
+    return NodeLoad(
+        containers=loads, at=5.0, interval=2.0, cost=0.4, collector="python", cores=4, cpu=sum(cpu.values())
+    )
 
 
 def machine(*more: str) -> Snapshot:
     """An engine with three containers, or more."""
-    boxes = [Container(id=(name * 64)[:64], name=name, state="running") for name in ("one", "two", "red", *more)]
+    containers = [Container(id=(name * 64)[:64], name=name, state="running") for name in ("one", "two", "red", *more)]
     base = live()
-    return replace(base, containers={box.id: box for box in boxes}, nodes={}, services={}, tasks={})
+    return replace(
+        base, containers={container.id: container for container in containers}, nodes={}, services={}, tasks={}
+    )
 
 
 def measured(app: DnetApp, **cpu: float) -> None:
     cluster = cluster_of(app)
     node_id = cluster.snapshot.node_id
-    boxes = {id: replace_node(box, node_id) for id, box in cluster.snapshot.containers.items()}
-    cluster.change(replace(cluster.snapshot, containers=boxes, load={node_id: busy(**cpu)}), Changes(load=True))
+    containers = {id: replace_node(container, node_id) for id, container in cluster.snapshot.containers.items()}
+    cluster.change(replace(cluster.snapshot, containers=containers, load={node_id: busy(**cpu)}), Changes(load=True))
 
 
-def replace_node(box: Container, node_id: str) -> Container:
-    return Container(id=box.id, name=box.name, state=box.state, node_id=node_id)
+def replace_node(container: Container, node_id: str) -> Container:
+    return Container(id=container.id, name=container.name, state=container.state, node_id=node_id)
 
 
 async def test_the_load_key_goes_to_the_busiest() -> None:
@@ -60,33 +64,33 @@ async def test_the_load_key_goes_to_the_busiest() -> None:
             await until(pilot, lambda word=word: f"by {word}" in row(app, 2))
 
 
-async def test_figures_sort_rows_also_where_something_always_happens() -> None:
+async def test_metrics_resort_rows_despite_other_changes() -> None:
     app = make_app(machine(), view="services")
     async with app.run_test(size=(80, 24)) as pilot:
         app.main.go(Location("containers", sort="cpu"))
         measured(app, one=1.0, two=20.0, red=98.0)
         await until(pilot, lambda: "red" in row(app, 4))
-        # WHEN new figures come in one frame with a change of another container THEN the busiest is on top
+        # WHEN new metrics come in one frame with a change of another container THEN the busiest is on top
         measured(app, one=1.0, two=99.0, red=3.0)
         cluster = cluster_of(app)
         cluster.change(cluster.snapshot, Changes(keys=frozenset({Key(Kind.CONTAINER, ("one" * 64)[:64])})))
         await until(pilot, lambda: "two" in row(app, 4))
 
 
-async def test_rows_do_not_move_below_a_hand_that_types() -> None:
+async def test_rows_keep_their_order_just_after_a_key() -> None:
     app = make_app(machine(), view="top")
     async with app.run_test(size=(80, 24)) as pilot:
         measured(app, one=1.0, two=20.0, red=98.0)
         await until(pilot, lambda: "red" in row(app, 4))
         await pilot.press("down")
-        # WHEN figures turn round right after a key, THEN the rows stay where they are, with the new figures
+        # WHEN the ranking flips right after a key, THEN the rows stay in place, with the new metrics
         measured(app, one=90.0, two=20.0, red=3.0)
         await until(pilot, lambda: " 3 %" in row(app, 4))
         assert "red" in row(app, 4)
         assert row(app, 5).startswith("▌ two")
 
 
-async def test_the_busiest_is_not_out_of_sight(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_busiest_row_stays_visible(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(table, "HOLD", 0.0)
     names = [f"box{number}x" for number in range(30)]
     app = make_app(machine(*names), view="top")
@@ -100,7 +104,7 @@ async def test_the_busiest_is_not_out_of_sight(monkeypatch: pytest.MonkeyPatch) 
         assert row(app, 5).startswith("▌ red")
 
 
-async def test_an_untouched_cursor_is_on_the_busiest_again_after_another_page() -> None:
+async def test_untouched_cursor_returns_to_the_busiest_row() -> None:
     app = make_app(machine(), view="top")
     async with app.run_test(size=(80, 24)) as pilot:
         measured(app, one=1.0, two=20.0, red=98.0)
@@ -112,7 +116,7 @@ async def test_an_untouched_cursor_is_on_the_busiest_again_after_another_page() 
         await until(pilot, lambda: row(app, 4).startswith("▌ two"))
 
 
-async def test_a_filter_by_figures_follows_them() -> None:
+async def test_metric_filter_follows_new_metrics() -> None:
     app = make_app(machine(), view="containers")
     async with app.run_test(size=(80, 24)) as pilot:
         measured(app, one=1.0, two=20.0, red=98.0)
@@ -123,7 +127,7 @@ async def test_a_filter_by_figures_follows_them() -> None:
         await until(pilot, lambda: "2 of 3" in row(app, 2))
 
 
-async def test_pages_with_figures_have_them_read_and_others_do_not() -> None:
+async def test_only_pages_with_metrics_request_them() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(80, 24)) as pilot:
         cluster = cluster_of(app)

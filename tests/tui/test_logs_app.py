@@ -1,4 +1,4 @@
-"""The page of a log says what is true of it."""
+"""The log page: status, merged logs, replica selection and search."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tui.app import DnetApp
 from tui.screens.pages.logs import LogsPage
 
 
-async def test_a_log_driver_that_keeps_nothing_is_named() -> None:
+async def test_unreadable_log_driver_is_reported() -> None:
     app = make_app(view="services")
     cluster = cluster_of(app)
 
@@ -42,13 +42,13 @@ async def test_a_log_driver_that_keeps_nothing_is_named() -> None:
         # WHEN the log of a service is opened whose driver is none
         await pilot.press("l")
         # THEN the page says so, and what would show it, instead of following in silence
-        await until(pilot, shows(app, "its log driver none keeps nothing that can be read"))
+        await until(pilot, shows(app, "its log driver none does not support reading"))
         await until(pilot, shows(app, "to read it: docker service update --log-driver json-file"))
         await until(pilot, shows(app, "▲ unreadable"))
         assert "following" not in screen_text(app)
 
 
-async def test_a_log_that_was_cut_off_says_so_until_it_goes_on() -> None:
+async def test_lost_connection_is_shown_until_the_log_resumes() -> None:
     app = make_app(view="services")
     cluster = cluster_of(app)
     back = asyncio.Event()
@@ -84,7 +84,7 @@ async def test_a_log_that_was_cut_off_says_so_until_it_goes_on() -> None:
         assert [screen_text(app).count(f"line {number}") for number in (1, 2, 3, 4)] == [1, 1, 1, 1]
 
 
-async def test_the_log_of_a_task_that_has_ended_is_never_said_to_go_on() -> None:
+async def test_log_of_an_ended_task_is_never_shown_as_following() -> None:
     app = make_app(view="services")
     cluster = cluster_of(app)
 
@@ -96,30 +96,30 @@ async def test_the_log_of_a_task_that_has_ended_is_never_said_to_go_on() -> None
         yield lines()
 
     async def lines() -> AsyncIterator[LogBatch]:
-        yield LogBatch((LogLine(1.0, "stdout", "its last word", "t"),))
+        yield LogBatch((LogLine(1.0, "stdout", "its last line", "t"),))
         await asyncio.Event().wait()
 
     cluster.inspect, cluster.logs = inspect, logs
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web"))
-        # WHEN the log of the task before is opened, which an engine follows without an end
+        # WHEN the previous task's log is opened, which the engine follows forever
         await pilot.press("down", "p")
-        await until(pilot, shows(app, "its last word"))
-        # THEN it has ended from the first moment on
-        await until(pilot, shows(app, "1 line kept"))
-        assert "○ the log ended with its task   1 line kept" in screen_text(app)
+        await until(pilot, shows(app, "its last line"))
+        # THEN it is shown as ended from the start
+        await until(pilot, shows(app, "1 line buffered"))
+        assert "○ the log ended with its task   1 line buffered" in screen_text(app)
 
 
-class Written:
-    """The logs of objects, by their IDs: read to their end, then followed in silence. Each engine has its own."""
+class FakeLogs:
+    """Logs by object ID; following one blocks after its last line. Each engine has its own instance."""
 
     def __init__(self, lines: dict[str, list[LogLine]]) -> None:
         self.lines = lines
-        self.asked: list[tuple[str, LogOptions]] = []
+        self.requests: list[tuple[str, LogOptions]] = []
 
     @asynccontextmanager
     async def logs(self, key: Key, options: LogOptions) -> AsyncIterator[AsyncIterator[LogBatch]]:
-        self.asked.append((key.id, options))
+        self.requests.append((key.id, options))
         yield self._read(key.id)
 
     async def _read(self, name: str) -> AsyncIterator[LogBatch]:
@@ -129,7 +129,7 @@ class Written:
     @asynccontextmanager
     async def ended(self, key: Key, options: LogOptions) -> AsyncIterator[AsyncIterator[LogBatch]]:
         """Logs that nothing more is written to."""
-        self.asked.append((key.id, options))
+        self.requests.append((key.id, options))
 
         async def batches() -> AsyncIterator[LogBatch]:
             yield LogBatch(tuple(self.lines.get(key.id, ())))
@@ -145,22 +145,22 @@ def positions(app: DnetApp, *words: str) -> list[int]:
     return [screen_text(app).find(word) for word in words]
 
 
-async def test_the_logs_of_marked_rows_are_one_in_the_order_of_time() -> None:
+async def test_logs_of_marked_rows_are_merged_by_time() -> None:
     app = make_app(view="services")
-    written = Written(
+    fake_logs = FakeLogs(
         {
             "svc-web": [line(11.0, "asks for 7", "task-web-1"), line(13.0, "has 7", "task-web-1")],
             "svc-db": [line(12.0, "finds 7", "task-db-1")],
         }
     )
-    cluster_of(app).logs = written.logs  # type: ignore[method-assign]
+    cluster_of(app).logs = fake_logs.logs  # type: ignore[method-assign]
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web"))
         # WHEN two services are marked and their logs opened
         await pilot.press("space", "space", "l")
         await until(pilot, shows(app, "finds 7"))
         await until(pilot, shows(app, "has 7"))
-        # THEN they are read as one, each line with who wrote it
+        # THEN they are merged, each line with its source
         asks, finds, has = positions(app, "asks for 7", "finds 7", "has 7")
         assert asks < finds < has
         await until(pilot, shows(app, "db.1 worker-1"))  # once the tasks are listed
@@ -170,11 +170,11 @@ async def test_the_logs_of_marked_rows_are_one_in_the_order_of_time() -> None:
         await until(pilot, shows(app, "2 are marked"))
 
 
-async def test_only_marked_replicas_are_shown_and_so_is_their_next_task() -> None:
+async def test_replica_selection_also_covers_replacement_tasks() -> None:
     app = make_app(view="stacks")
     cluster = cluster_of(app)
     lines = [line(11.0, "of one", "task-web-1"), line(12.0, "of two", "task-web-2")]
-    cluster.logs = Written({"svc-web": lines}).logs  # type: ignore[method-assign]
+    cluster.logs = FakeLogs({"svc-web": lines}).logs  # type: ignore[method-assign]
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop"))
         await pilot.press("l")
@@ -199,26 +199,26 @@ async def test_only_marked_replicas_are_shown_and_so_is_their_next_task() -> Non
         assert "two again" not in screen_text(app)
 
 
-async def test_what_the_manager_does_not_reach_is_read_on_its_node() -> None:
+async def test_logs_unreachable_for_the_manager_are_read_from_the_node() -> None:
     app = make_app(view="services")
     cluster = cluster_of(app)
-    # GIVEN a node that the swarm has lost, whose engine answers all the same
-    cluster.logs = Written({"svc-web": [line(11.0, "from the manager", "task-web-1")]}).logs  # type: ignore[method-assign]
-    there = Written({"ctr-web-2": [line(12.0, "from its engine", "ctr-web-2")]})
+    # GIVEN a node that the swarm has lost, whose engine responds anyway
+    cluster.logs = FakeLogs({"svc-web": [line(11.0, "from the manager", "task-web-1")]}).logs  # type: ignore[method-assign]
+    there = FakeLogs({"ctr-web-2": [line(12.0, "from its engine", "ctr-web-2")]})
     cluster.engine = cast(Engine, there)
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web"))
         await pilot.press("down", "l")
         # THEN its lines are there, under the name of the task, and the log says where they come from
         await until(pilot, shows(app, "web.2 worker-1   from its engine"))
-        assert "worker-1: read from its own engine, the manager does not reach it" in screen_text(app)
+        assert "worker-1: reading directly from its engine, the manager cannot reach it" in screen_text(app)
         assert "● following" in screen_text(app)
 
 
-async def test_json_is_readable_until_it_is_wanted_raw() -> None:
+async def test_json_lines_are_formatted_until_raw_is_toggled() -> None:
     app = make_app(view="services")
     text = '{"level":"error","msg":"no route","status":502}'
-    cluster_of(app).logs = Written({"svc-db": [line(11.0, text, "task-db-1")]}).logs  # type: ignore[method-assign]
+    cluster_of(app).logs = FakeLogs({"svc-db": [line(11.0, text, "task-db-1")]}).logs  # type: ignore[method-assign]
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web"))
         await pilot.press("l")
@@ -227,13 +227,13 @@ async def test_json_is_readable_until_it_is_wanted_raw() -> None:
         await until(pilot, shows(app, text))
         # AND a search finds it by its fields, and marks nothing else
         await pilot.press("/", *"status>499", "enter")
-        await until(pilot, shows(app, "hit 1 of 1"))
+        await until(pilot, shows(app, "match 1 of 1"))
 
 
-async def test_the_last_words_of_a_failed_task_stand_where_it_is_described() -> None:
+async def test_last_log_lines_of_a_failed_task_appear_in_details() -> None:
     app = make_app(view="services")
-    written = Written({"task-web-1-old": [line(5.0, "no route to db", "task-web-1-old")]})
-    cluster_of(app).logs = written.ended  # type: ignore[method-assign]
+    fake_logs = FakeLogs({"task-web-1-old": [line(5.0, "no route to db", "task-web-1-old")]})
+    cluster_of(app).logs = fake_logs.ended  # type: ignore[method-assign]
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web"))
         # WHEN the cursor rests on a service of which a task failed
@@ -248,16 +248,16 @@ async def test_the_last_words_of_a_failed_task_stand_where_it_is_described() -> 
         await pilot.press("w")
         await until(pilot, shows(app, "› why"))
         assert "no route to db" in screen_text(app)
-        assert [name for name, _ in written.asked] == ["task-web-1-old"]
+        assert [name for name, _ in fake_logs.requests] == ["task-web-1-old"]
 
 
-async def test_a_compose_project_has_one_log_too() -> None:
+async def test_compose_project_has_a_merged_log() -> None:
     labels = {"com.docker.compose.project": "blog"}
-    boxes = [Container(id=name, name=f"blog-{name}-1", labels=labels, state="running") for name in ("web", "db")]
+    containers = [Container(id=name, name=f"blog-{name}-1", labels=labels, state="running") for name in ("web", "db")]
     plain = replace(live(), engine=EngineInfo(id="e", name="box"), nodes={}, services={}, tasks={}, stacks={})
-    app = make_app(replace(plain, containers=by_id(*boxes)), view="stacks")
-    written = Written({"web": [line(1.0, "asks", "web")], "db": [line(2.0, "answers", "db")]})
-    cluster_of(app).logs = written.logs  # type: ignore[method-assign]
+    app = make_app(replace(plain, containers=by_id(*containers)), view="stacks")
+    fake_logs = FakeLogs({"web": [line(1.0, "asks", "web")], "db": [line(2.0, "answers", "db")]})
+    cluster_of(app).logs = fake_logs.logs  # type: ignore[method-assign]
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "blog"))
         await pilot.press("l")
@@ -265,12 +265,12 @@ async def test_a_compose_project_has_one_log_too() -> None:
         await until(pilot, shows(app, "blog-db-1   answers"))
 
 
-async def test_coming_back_to_a_log_shows_what_was_chosen_of_it() -> None:
+async def test_returning_to_a_log_keeps_its_selection_and_search() -> None:
     app = make_app(view="services")
     lines = [line(11.0, "status=502 one", "task-web-1"), line(12.0, "status=200 one", "task-web-1")]
     more = [line(13.0, "status=502 two", "task-web-2"), line(14.0, "status=502 again", "task-web-2")]
-    written = Written({"svc-web": [*lines, *more], "svc-db": [line(15.0, "status=502 db", "task-db-1")]})
-    cluster_of(app).logs = written.logs  # type: ignore[method-assign]
+    fake_logs = FakeLogs({"svc-web": [*lines, *more], "svc-db": [line(15.0, "status=502 db", "task-db-1")]})
+    cluster_of(app).logs = fake_logs.logs  # type: ignore[method-assign]
 
     def shown() -> tuple[list[str], str]:
         """The texts of the log, and what its title says of them."""
@@ -289,8 +289,8 @@ async def test_coming_back_to_a_log_shows_what_was_chosen_of_it() -> None:
         # WHEN it is searched
         await pilot.press("/", *"status>499", "enter")
         # THEN only the hits that are shown count, and the key that hides the rest is named
-        await until(pilot, shows(app, "hit 1 of 1"))
-        assert "F only hits" in screen_text(app).splitlines()[-1]
+        await until(pilot, shows(app, "match 1 of 1"))
+        assert "F matches" in screen_text(app).splitlines()[-1]
         await pilot.press("F")
         assert shown()[0] == ["status=502 one"]
         # AND WHEN the help is opened and left
@@ -299,15 +299,15 @@ async def test_coming_back_to_a_log_shows_what_was_chosen_of_it() -> None:
         await pilot.press("escape")
         # THEN the same is shown
         await until(pilot, lambda: app.main.page is page and shown()[0] == ["status=502 one"])
-        assert "hit   only hits   only web.1" in shown()[1]
-        # AND opened anew it begins with all
+        assert "match   only matches   only web.1" in shown()[1]
+        # AND reopened it begins with all
         await pilot.press("escape", "escape", "l")
         await until(pilot, lambda: len(shown()[0]) == 5)
 
 
-async def test_how_far_back_a_log_goes_is_chosen_for_that_log_only() -> None:
+async def test_time_range_applies_to_the_current_log_only() -> None:
     app = make_app(view="services")
-    cluster_of(app).logs = Written({}).logs  # type: ignore[method-assign]
+    cluster_of(app).logs = FakeLogs({}).logs  # type: ignore[method-assign]
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web"))
         # WHEN a range is chosen in which nothing was written
@@ -315,25 +315,28 @@ async def test_how_far_back_a_log_goes_is_chosen_for_that_log_only() -> None:
         await until(pilot, shows(app, "last 1,000 lines"))
         await pilot.press("T")
         # THEN the page says why it is empty, and what to do
-        await until(pilot, shows(app, "nothing since 1 min   T goes further back"))
+        await until(pilot, shows(app, "no lines since 1 min   T goes further back"))
         # AND after the help it is as it was
         await pilot.press("question_mark")
         await until(pilot, lambda: not isinstance(app.main.page, LogsPage))
         await pilot.press("escape")
-        await until(pilot, shows(app, "nothing since 1 min"))
+        await until(pilot, shows(app, "no lines since 1 min"))
         # WHEN another log is opened THEN it begins as the first one did
         await pilot.press("escape", "down", "l")
         await until(pilot, shows(app, "last 1,000 lines"))
         await until(pilot, shows(app, "● following"))
 
 
-async def test_a_node_that_does_not_answer_is_named_in_the_log_of_its_container() -> None:
-    box, node = Container(id="c" * 64, name="solo", node_id="w2", state="running"), Node(id="w2", hostname="worker-2")
+async def test_unresponsive_node_is_named_in_its_containers_log() -> None:
+    container, node = (
+        Container(id="c" * 64, name="solo", node_id="w2", state="running"),
+        Node(id="w2", hostname="worker-2"),
+    )
     base = live()
-    swarm = replace(base, containers={box.id: box}, nodes={**base.nodes, node.id: node})
+    swarm = replace(base, containers={container.id: container}, nodes={**base.nodes, node.id: node})
     app = make_app(replace(swarm, links={"w2": Link(endpoint="", state=LinkState.LIVE)}), view="containers")
     cluster = cluster_of(app)
-    cluster.logs = Written({}).logs  # type: ignore[method-assign]
+    cluster.logs = FakeLogs({}).logs  # type: ignore[method-assign]
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "solo"))
         await pilot.press("l")
@@ -341,5 +344,5 @@ async def test_a_node_that_does_not_answer_is_named_in_the_log_of_its_container(
         # WHEN its engine hangs
         links = {"w2": Link(endpoint="", state=LinkState.STALE)}
         cluster.change(replace(cluster.snapshot, links=links), Changes(links=True))
-        # THEN that is no quiet log
-        await until(pilot, shows(app, "▲ following without worker-2"))
+        # THEN the status names the node
+        await until(pilot, shows(app, "▲ following, except worker-2"))

@@ -1,4 +1,4 @@
-"""Names in the app: what the resolver of a container answers, with the mend, and what is behind an address."""
+"""Name resolution in the app: a container's DNS results, the fix, and the targets of an address."""
 
 from __future__ import annotations
 
@@ -14,25 +14,25 @@ from tui.locations import Location
 from tui.tables.registry import TABLES
 
 
-async def test_e_tells_which_names_are_wrong_and_what_mends_them() -> None:
+async def test_e_shows_failing_names_and_their_fix() -> None:
     session = Session(cluster=DemoCluster(DemoTransport("demo"), SdkEngine), context="demo", demo=True)
     app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location("services", filter="shop_web"))
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:"))
-        # WHEN the names of a service are asked for
+        # WHEN the names of a service are requested
         await pilot.press("e")
         await until(pilot, shows(app, "1 fault"))
-        # THEN the one that it uses and does not find stands first, with the reason and the mend
+        # THEN the name that it uses but cannot resolve comes first, with the reason and the fix
         assert "shop_web and shop_redis share no network." in screen_text(app)
         await pilot.press("c")
-        await until(pilot, shows(app, "copied the mend"))
-        # AND behind a name that it finds there are its tasks, as every node reaches them
+        await until(pilot, shows(app, "copied the fix"))
+        # AND a name that resolves lists its tasks and which nodes reach them
         await pilot.press("end", "up")
-        await until(pilot, shows(app, "Behind 10.0.13.4"))
+        await until(pilot, shows(app, "Targets of 10.0.13.4"))
         await until(pilot, shows(app, "✓ all 6 nodes"))
-        # WHEN there is little room THEN they stand in the detail
+        # WHEN there is little room THEN they are shown in the detail
         await pilot.resize_terminal(80, 24)
-        await until(pilot, shows(app, "Behind 10.0.13.4"))
-        # WHEN the way to it is wanted THEN it is traced
+        await until(pilot, shows(app, "Targets of 10.0.13.4"))
+        # WHEN enter is pressed THEN the path is traced
         await pilot.press("enter")
         await until(pilot, shows(app, "Trace from shop_web to observe_grafana"))

@@ -1,4 +1,4 @@
-"""Going about in the running app: views, drill-down, back, filter, command line, panes, sizes."""
+"""Navigation in the running app: views, drill-down, back, filter, command line, panes, sizes."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from textual import events
 
 from backends.model import Key, Kind
-from tests.tui.stage import cluster_of, everything, live, make_app, screen_text
+from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.actions.support import WEB
 from tui.actions.registry import CALLED
@@ -37,13 +37,13 @@ async def test_enter_drills_down_and_esc_comes_back_to_the_same_row() -> None:
         await pilot.press("enter")
         # THEN its tasks are shown with the path to them
         await until(pilot, shows(app, "━━ Services › web › tasks ━"))
-        # WHEN one goes back, THEN the cursor is where it was
+        # WHEN the user goes back, THEN the cursor is where it was
         await pilot.press("escape")
         await until(pilot, shows(app, "━━ Services ━"))
         assert page(app).table.cursor_key == WEB
 
 
-async def test_a_container_is_described_though_none_was_listed_so_far() -> None:
+async def test_describing_a_container_requests_the_container_list() -> None:
     # GIVEN a task of this node, and an engine whose containers nobody needed yet
     whole = live()
     listed = dict(whole.listed)
@@ -52,13 +52,13 @@ async def test_a_container_is_described_though_none_was_listed_so_far() -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "web.1"))
         cluster = cluster_of(app)
-        # WHEN it is gone into
+        # WHEN it is opened
         app.main.go(Location("describe", (Key(Kind.TASK, "task-web-1"), Key(Kind.CONTAINER, "ctr-web-1"))))
-        # THEN the containers are asked for, and nothing is said to be gone
-        await until(pilot, lambda: any(Kind.CONTAINER in one.kinds for one in cluster.watched))
+        # THEN the containers are requested, and the container is not reported as removed
+        await until(pilot, lambda: any(Kind.CONTAINER in interest.kinds for interest in cluster.watched))
         assert "Removed." not in screen_text(app)
         # WHEN they come, THEN it is described
-        cluster.change(whole, everything(whole))
+        cluster.change(whole, all_changed(whole))
         await until(pilot, shows(app, "web.1.abc"))
 
 
@@ -69,7 +69,7 @@ async def test_digits_switch_views_and_each_remembers_its_filter() -> None:
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("slash", "w", "e", "b", "enter")
         await until(pilot, shows(app, "1 of 2"))
-        # WHEN one goes to the nodes and back
+        # WHEN the user goes to the nodes and back
         await pilot.press("2")
         await until(pilot, shows(app, "━━ Nodes ━"))
         await pilot.press("3")
@@ -80,8 +80,8 @@ async def test_digits_switch_views_and_each_remembers_its_filter() -> None:
         await until(pilot, lambda: "/web" not in row(app, 2))
 
 
-async def test_history_is_walked_by_brackets_and_minus() -> None:
-    # GIVEN three places
+async def test_brackets_and_minus_navigate_the_history() -> None:
+    # GIVEN three locations in the history
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "━━ Services"))
@@ -89,7 +89,7 @@ async def test_history_is_walked_by_brackets_and_minus() -> None:
         await until(pilot, shows(app, "━━ Nodes"))
         await pilot.press("5")
         await until(pilot, shows(app, "━━ Networks"))
-        # WHEN one walks
+        # WHEN moving back and forward
         await pilot.press("left_square_bracket")
         await until(pilot, shows(app, "━━ Nodes"))
         await pilot.press("right_square_bracket")
@@ -101,7 +101,7 @@ async def test_history_is_walked_by_brackets_and_minus() -> None:
         await until(pilot, shows(app, "━━ Networks"))
 
 
-async def test_a_filter_narrows_while_it_is_typed_and_esc_gives_it_up() -> None:
+async def test_filter_applies_while_typing_and_esc_cancels_it() -> None:
     # GIVEN the services
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
@@ -131,14 +131,14 @@ async def test_text_is_pasted_into_the_filter() -> None:
         await until(pilot, shows(app, "1 of 2"))
 
 
-async def test_the_command_line_completes_runs_and_gets_out_of_the_way() -> None:
+async def test_command_line_completes_runs_and_closes() -> None:
     # GIVEN the services
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
-        # WHEN a verb is begun
+        # WHEN a verb is started
         await pilot.press("colon", "n", "o", "d")
-        # THEN what it may become is listed, and what enter would do is said
+        # THEN what it may become is listed, and what enter would do is shown
         await until(pilot, shows(app, ":nodes"))
         assert "── Commands ─" in screen_text(app)
         # WHEN it is completed and run
@@ -148,14 +148,14 @@ async def test_the_command_line_completes_runs_and_gets_out_of_the_way() -> None
         assert row(app, -1).endswith(": command  ? help")
 
 
-async def test_a_line_that_means_nothing_stays_with_its_error() -> None:
+async def test_invalid_command_stays_open_with_its_error() -> None:
     # GIVEN a line with a mistake
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("colon", *"nodse", "enter")
-        # THEN what was typed is still there, with a sentence
-        await until(pilot, shows(app, "There is no command or object called nodse."))
+        # THEN what was typed is still there, with a message
+        await until(pilot, shows(app, "No command or object named nodse."))
         assert ":nodse" in row(app, -1)
         # WHEN esc is pressed, THEN it is closed
         await pilot.press("escape")
@@ -169,7 +169,7 @@ async def test_a_pasted_docker_line_opens_the_command_line() -> None:
         await until(pilot, shows(app, "shop/web:1"))
         # WHEN a docker command is pasted
         app.main.post_message(events.Paste("docker node ls\n"))
-        # THEN it stands in the command line
+        # THEN it is shown in the command line
         await until(pilot, lambda: ":docker node ls" in row(app, -1))
         # AND so it does without the prompt that was copied along
         await pilot.press("escape")
@@ -177,7 +177,7 @@ async def test_a_pasted_docker_line_opens_the_command_line() -> None:
         await until(pilot, lambda: app.main.command.text == "docker node\u00a0ps self")
 
 
-async def test_tab_moves_the_heavy_rule() -> None:
+async def test_tab_moves_the_focus_between_panes() -> None:
     # GIVEN list and detail side by side
     app = make_app(view="services")
     async with app.run_test(size=(160, 48)) as pilot:
@@ -195,7 +195,7 @@ async def test_v_makes_the_detail_bigger_then_hides_it() -> None:
     # GIVEN 80 columns
     app = make_app(view="services")
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "v bigger"))
+        await until(pilot, shows(app, "v expand"))
         small = page(app).detail.size.height
         # WHEN v is pressed
         await pilot.press("v")
@@ -222,7 +222,7 @@ async def test_any_size_is_drawn(size: tuple[int, int]) -> None:
         await until(pilot, lambda: max(len(line) for line in screen_text(app).splitlines()) <= size[0])
 
 
-async def test_the_cluster_is_told_what_is_on_screen() -> None:
+async def test_cluster_watches_what_is_on_screen() -> None:
     # GIVEN the services with the cursor on web
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
@@ -239,7 +239,7 @@ async def test_the_cluster_is_told_what_is_on_screen() -> None:
         await until(pilot, lambda: Kind.CONTAINER in cluster.watched[-1].kinds)
 
 
-async def test_every_act_that_actions_may_ask_for_is_known() -> None:
+async def test_every_act_called_by_actions_exists() -> None:
     # GIVEN the list of all acts
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
@@ -264,7 +264,7 @@ async def test_a_click_on_a_tab_opens_its_view() -> None:
         await until(pilot, shows(app, "━━ Nodes"))
 
 
-async def test_a_deleted_object_does_not_take_the_place_with_it() -> None:
+async def test_removing_the_scoped_object_keeps_the_view() -> None:
     # GIVEN a drill-down into a service that is removed meanwhile
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:

@@ -1,4 +1,4 @@
-"""Every key in every view: none is dead, none is a crash."""
+"""No key crashes in any view."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.frame import tabs
 
-#: Ends the program, lends the terminal, or follows a stream that the fake cluster has not.
+#: Actions that exit, hand over the terminal, or follow a stream that the fake cluster lacks.
 LEFT_OUT = {"quit", "shell", "logs", "logs.previous", "palette", "save"}
 
 
@@ -20,7 +20,7 @@ async def test_no_key_of_a_view_fails(view: str) -> None:
         await until(pilot, shows(app, ": command  ? help"))
         main = app.main
         actions = [one for one in main.keymap.actions_in(view=view) if one.keys and one.id not in LEFT_OUT]
-        # WHEN each of its keys is pressed, and one comes back after each
+        # WHEN each of its keys is pressed, returning to the view after each
         for action in actions:
             main.go(main.nav.last_in_view(view))
             main.press(action.keys[0])
@@ -30,6 +30,6 @@ async def test_no_key_of_a_view_fails(view: str) -> None:
             main.dialog.close()
             main.filter_input.end()
             main.press("escape")
-        # THEN the frame still stands
+        # THEN the frame is intact
         await until(pilot, shows(app, ": command  ? help"))
         assert len(screen_text(app).splitlines()) == 36

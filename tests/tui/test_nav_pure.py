@@ -1,4 +1,4 @@
-"""Going about without a screen: history, layout, line editing, titles."""
+"""Navigation without a screen: history, layout, line editing, titles."""
 
 from __future__ import annotations
 
@@ -22,38 +22,38 @@ TASKS = Location("tasks", (WEB,))
 # History
 
 
-def test_walking_back_and_forth_comes_to_the_same_places() -> None:
-    # GIVEN three places
-    past = History(Location("overview"))
-    past.go(Location("services"))
-    past.go(TASKS)
-    # WHEN one walks back twice and forward once
-    assert past.walk(-1) == Location("services")
-    assert past.walk(-1) == Location("overview")
-    assert past.walk(-1) is None
-    # THEN each place is met again, and there is an end
-    assert past.walk(1) == Location("services")
+def test_back_and_forward_revisit_the_same_locations() -> None:
+    # GIVEN three locations
+    history = History(Location("overview"))
+    history.go(Location("services"))
+    history.go(TASKS)
+    # WHEN going back twice and forward once
+    assert history.walk(-1) == Location("services")
+    assert history.walk(-1) == Location("overview")
+    assert history.walk(-1) is None
+    # THEN each location is revisited, and the history has a start
+    assert history.walk(1) == Location("services")
 
 
-def test_going_somewhere_new_forgets_what_was_forward() -> None:
-    # GIVEN a place that was walked back from
-    past = History(Location("overview"))
-    past.go(Location("services"))
-    past.walk(-1)
-    # WHEN one goes elsewhere
-    past.go(Location("nodes"))
+def test_new_location_clears_the_forward_history() -> None:
+    # GIVEN a location that was left by going back
+    history = History(Location("overview"))
+    history.go(Location("services"))
+    history.walk(-1)
+    # WHEN the user goes elsewhere
+    history.go(Location("nodes"))
     # THEN there is nothing forward
-    assert past.walk(1) is None
+    assert history.walk(1) is None
 
 
-def test_a_view_is_found_as_it_was_left() -> None:
+def test_view_is_restored_as_it_was_left() -> None:
     # GIVEN services with a filter, and a drill-down from there
-    past = History(Location("services"))
-    past.amend(Location("services", filter="web", cursor=WEB))
-    past.go(TASKS)
-    # WHEN the view is asked for, THEN filter and cursor are there and the drill-down is not
-    assert past.last_in_view("services") == Location("services", filter="web", cursor=WEB)
-    assert past.last_in_view("tasks") == Location("tasks")
+    history = History(Location("services"))
+    history.amend(Location("services", filter="web", cursor=WEB))
+    history.go(TASKS)
+    # WHEN the view is requested, THEN filter and cursor are there and the drill-down is not
+    assert history.last_in_view("services") == Location("services", filter="web", cursor=WEB)
+    assert history.last_in_view("tasks") == Location("tasks")
 
 
 @pytest.mark.parametrize(
@@ -69,23 +69,23 @@ def test_a_view_is_found_as_it_was_left() -> None:
         ([TASKS], Location("services", cursor=WEB)),
     ],
 )
-def test_up_is_where_one_came_from(steps: list[Location], up: Location | None) -> None:
-    # GIVEN a way
-    past = History(steps[0])
+def test_parent_is_the_previous_level(steps: list[Location], up: Location | None) -> None:
+    # GIVEN a history
+    history = History(steps[0])
     for step in steps[1:]:
-        past.go(step)
-    # WHEN one goes up, THEN it is the level above
-    assert past.parent() == up
+        history.go(step)
+    # WHEN the user goes up, THEN it is the level above
+    assert history.parent() == up
 
 
-def test_history_does_not_grow_without_end() -> None:
+def test_history_is_bounded() -> None:
     # WHEN very many places are seen
-    past = History(Location("overview"))
+    history = History(Location("overview"))
     for number in range(LIMIT * 3):
-        past.go(Location("services", filter=str(number)))
+        history.go(Location("services", filter=str(number)))
     # THEN only the newest are kept, and the present one is the last
-    assert past.location.filter == str(LIMIT * 3 - 1)
-    assert sum(1 for _ in iter(lambda: past.walk(-1), None)) == LIMIT - 1
+    assert history.location.filter == str(LIMIT * 3 - 1)
+    assert sum(1 for _ in iter(lambda: history.walk(-1), None)) == LIMIT - 1
 
 
 # Layout
@@ -105,7 +105,7 @@ def test_history_does_not_grow_without_end() -> None:
         ((20, 5), 0, 0, 0, False),
     ],
 )
-def test_the_screen_is_divided_by_its_size(
+def test_layout_depends_on_the_terminal_size(
     size: tuple[int, int], detail_width: int, detail_height: int, events: int, tabs: bool
 ) -> None:
     # WHEN a size is divided
@@ -164,7 +164,7 @@ def test_the_cursor_never_leaves_the_text(keys: list[str]) -> None:
         assert "".join(edit.parts) == edit.text
 
 
-def test_keys_of_the_shell_work() -> None:
+def test_readline_keys_work() -> None:
     # GIVEN a line
     edit = LineEdit.of("docker service ls")
     # WHEN a word is cut and the start is reached, THEN it is so
@@ -200,7 +200,7 @@ def test_every_kind_of_space_is_typed_and_pasted() -> None:
     assert LineEdit().insert_lines("'a\r\n\tb'\r").text == "'a\n\tb'"
 
 
-def test_a_pasted_docker_line_of_several_rows_becomes_one() -> None:
+def test_pasted_multiline_command_becomes_one_line() -> None:
     # GIVEN what people copy from documentation
     pasted = "docker service create \\\n  --name web \\\r\n  nginx\x1b[31m\n"
     # WHEN it is pasted
@@ -214,13 +214,13 @@ def test_a_pasted_docker_line_of_several_rows_becomes_one() -> None:
 
 
 def test_the_path_names_every_step() -> None:
-    # WHEN one is at the tasks of a service
+    # WHEN the tasks of a service are shown
     assert plain(titles.path(swarm(), TASKS, "Tasks")) == "Services › web › tasks"
-    # THEN the last step is where one is; without a drill-down it is the title
+    # THEN the path ends with the current view; without a drill-down it is just the title
     assert plain(titles.path(swarm(), Location("tasks"), "Tasks")) == "Tasks"
 
 
-def test_the_filter_stands_where_it_is_typed() -> None:
+def test_title_shows_the_filter_and_its_cursor() -> None:
     # WHEN a filter is typed, its cursor is drawn; when done, only the text is there
     assert plain(titles.filter_part("we", LineEdit("we", 1))) == "  /we"
     assert plain(titles.filter_part("we", LineEdit.of("we"))) == "  /we "

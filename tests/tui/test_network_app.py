@@ -1,5 +1,4 @@
-"""Networks changed by keys on the simulated swarm, with the engine of a second node: connected, detached, held, pruned,
-made by form."""
+"""Network changes on the simulated swarm with two connected engines: connect, disconnect, remove, prune, create."""
 
 from __future__ import annotations
 
@@ -44,7 +43,7 @@ class Stage:
                 while not condition():
                     await self.pilot.pause(0.02)
         except TimeoutError:
-            pytest.fail(f"{what} never came:\n{screen_text(self.app)}")
+            pytest.fail(f"timed out waiting for {what}:\n{screen_text(self.app)}")
 
     async def see(self, *texts: str) -> None:
         for text in texts:
@@ -69,22 +68,22 @@ class Stage:
     def cursor(self, name: str) -> None:
         """Puts the cursor on a row."""
         snapshot = self.app.session.cluster.snapshot
-        things: list[Any] = [*snapshot.containers.values(), *snapshot.networks.values()]
-        key = next(thing.key for thing in things if thing.name == name)
-        place = self.app.main.location
-        self.app.main.go(Location(place.view, place.scope, cursor=key), replace=True)
+        objects: list[Any] = [*snapshot.containers.values(), *snapshot.networks.values()]
+        key = next(obj.key for obj in objects if obj.name == name)
+        location = self.app.main.location
+        self.app.main.go(Location(location.view, location.scope, cursor=key), replace=True)
 
     def network(self, name: str, host: str = "") -> dict[str, Any] | None:
         world = self.server.world
         table = world.hosts[host].networks if host else world.networks
         return next((n for n in table.values() if n["Name"] == name), None)
 
-    def ends(self, host: str, container: str) -> dict[str, Any]:
+    def endpoints(self, host: str, container: str) -> dict[str, Any]:
         """The endpoints of a container as its engine has them."""
-        boxes = self.server.world.hosts[host].containers.values()
-        box = next(b for b in boxes if b["Name"] == f"/{container}")
-        found: dict[str, Any] = box["NetworkSettings"]["Networks"]
-        return found
+        containers = self.server.world.hosts[host].containers.values()
+        attrs = next(b for b in containers if b["Name"] == f"/{container}")
+        endpoints: dict[str, Any] = attrs["NetworkSettings"]["Networks"]
+        return endpoints
 
     def journal(self) -> list[tuple[str, str, str]]:
         entries = self.app.main.change_flow.changer.journal.tail()
@@ -107,58 +106,58 @@ async def stage(
         session = Session(cluster=cluster, context="lab", mark=mark, readonly=readonly)
         app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=size) as pilot:
-            made = Stage(app, pilot, server)
-            await made.see("registry-cache" if view == "containers" else "myoverlaynetwork")
+            s = Stage(app, pilot, server)
+            await s.see("registry-cache" if view == "containers" else "myoverlaynetwork")
             node = server.world.hosts[second].node_id
             cluster.add(node, far)
-            await made.until(
+            await s.until(
                 lambda: node in cluster.snapshot.links and cluster.snapshot.links[node].state is LinkState.LIVE,
                 f"the engine of {second}",
             )
-            yield made
+            yield s
 
 
-async def test_a_container_is_connected_with_an_alias_and_an_address_and_detached_again() -> None:
+async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> None:
     async with stage("containers") as s:
         # GIVEN the cursor on a container
         await s.until(lambda: any(c.name == "registry-cache" for c in _containers(s)), "it")
         s.cursor("registry-cache")
-        # WHEN a is pressed THEN networks that it can join are offered, others counted by why
+        # WHEN a is pressed THEN joinable networks are offered, and the others are counted by reason
         await s.press("a")
         await s.see("Connect registry-cache to a network", "myoverlaynetwork  overlay", "not attachable")
         # WHEN one is taken, an alias typed, and the address left to choose
         await s.press("down", "tab")
-        await s.see("Interfaces afterwards", "Reaches", "mysql and webapp1")
+        await s.see("Resulting interfaces", "Can reach", "mysql and webapp1")
         await s.press("tab")
         await s.type("cache")
-        await s.see("✓ free", "Reachable by", "as cache")
+        await s.see("✓ free", "Reachable from", "as cache")
         await s.press("tab")
-        # THEN free ones are offered, one that is held says whose it is
-        await s.see("the next free one", "10.0.9.200", "taken: the load balancer on worker-1")
+        # THEN free addresses are offered, and a used one names its owner
+        await s.see("next free", "10.0.9.200", "in use: the load balancer on worker-1")
         await s.type("10.0.9.200")
         await s.see("docker network connect --alias cache --ip 10.0.9.200 myoverlaynetwork registry-cache")
-        # WHEN it is done THEN nothing is asked, and it is on it
+        # WHEN it is done THEN there is no prompt, and it is on it
         await s.press("enter")
         await s.see("registry-cache connected to myoverlaynetwork")
-        end = s.ends("manager-1", "registry-cache")["myoverlaynetwork"]
+        end = s.endpoints("manager-1", "registry-cache")["myoverlaynetwork"]
         assert (end["IPAddress"], end["Aliases"]) == ("10.0.9.200", ["cache"])
         # WHEN it is detached among its networks
         s.app.main.go(Location("networks", (_key(s, "registry-cache"),)))
         await s.until(lambda: "10.0.9.0/24" in screen_text(s.app), "its networks")
         s.cursor("myoverlaynetwork")
         await s.press("ctrl+d")
-        # THEN one line says what breaks, with its name and the way back
+        # THEN the prompt says what breaks, and shows the undo command
         await s.see(
             "Disconnect registry-cache from myoverlaynetwork?", "loses its address 10.0.9.200 and the name cache"
         )
         await s.see("gateway     stays bridge", "docker network connect --alias cache myoverlaynetwork registry-cache")
         await s.press("y")
         await s.see("registry-cache disconnected from myoverlaynetwork")
-        assert "myoverlaynetwork" not in s.ends("manager-1", "registry-cache")
+        assert "myoverlaynetwork" not in s.endpoints("manager-1", "registry-cache")
         assert [outcome for _, _, outcome in s.journal()] == ["done", "done"]
 
 
-async def test_a_selected_network_stays_selected_when_the_nodes_answer() -> None:
+async def test_selected_network_stays_selected_when_nodes_respond() -> None:
     async with stage("containers") as s:
         await s.until(lambda: any(c.name == "registry-cache" for c in _containers(s)), "it")
         s.cursor("registry-cache")
@@ -166,65 +165,67 @@ async def test_a_selected_network_stays_selected_when_the_nodes_answer() -> None
         await s.see("myoverlaynetwork  overlay")
         # GIVEN a network selected in the list
         await s.press("down")
-        # WHEN the answers of the nodes come THEN tab takes it all the same
+        # WHEN the nodes respond THEN tab takes it anyway
         await s.app.main.dialog.content._load_endpoints()
         await s.press("tab")
         await s.see("docker network connect myoverlaynetwork registry-cache")
 
 
-async def test_an_address_that_is_taken_comes_back_to_the_filled_box_with_the_next_one() -> None:
+async def test_address_in_use_reopens_the_dialog_with_the_next_free_one() -> None:
     async with stage("containers") as s:
         await s.until(lambda: any(c.name == "registry-cache" for c in _containers(s)), "it")
         s.cursor("registry-cache")
         await s.press("a")
         await s.see("myoverlaynetwork  overlay")
         await s.press("down", "tab", "tab", "tab")
-        await s.see("the next free one")
-        # WHEN an address is chosen that a load balancer on a node has that was not asked
+        await s.see("next free")
+        # WHEN the address belongs to a load balancer on a node that was not queried
         await s.type("10.0.9.10")
         await s.press("enter")
-        # THEN the box is there again as it was filled in, with the engine's refusal and another offer
-        await s.see("Address already in use", "10.0.9.10", "takes 10.0.9.11")
-        assert "myoverlaynetwork" not in s.ends("manager-1", "registry-cache")
-        # WHEN the offer is taken THEN it is done
+        # THEN the dialog is there again as it was filled in, with the engine's refusal and another offer
+        await s.see("Address already in use", "10.0.9.10", "use 10.0.9.11")
+        assert "myoverlaynetwork" not in s.endpoints("manager-1", "registry-cache")
+        # WHEN the suggestion is taken THEN it is done
         await s.press("ctrl+o", "enter")
         await s.see("registry-cache connected to myoverlaynetwork")
-        assert s.ends("manager-1", "registry-cache")["myoverlaynetwork"]["IPAddress"] == "10.0.9.11"
+        assert s.endpoints("manager-1", "registry-cache")["myoverlaynetwork"]["IPAddress"] == "10.0.9.11"
 
 
-async def test_a_container_of_another_node_is_connected_by_the_engine_of_its_node() -> None:
+async def test_remote_container_is_connected_through_its_own_engine() -> None:
     async with stage("containers", second="manager-2") as s:
         # GIVEN a container on another node
-        box = "adminer"
-        await s.until(lambda: any(c.name == box for c in _containers(s)), box)
-        s.cursor(box)
+        name = "adminer"
+        await s.until(lambda: any(c.name == name for c in _containers(s)), name)
+        s.cursor(name)
         # WHEN it is connected from here
         await s.press("a")
-        await s.see(f"Connect {box} to a network", "myoverlaynetwork  overlay", "on manager-2")
+        await s.see(f"Connect {name} to a network", "myoverlaynetwork  overlay", "on manager-2")
         await s.press("down", "tab", "enter")
-        await s.see(f"{box} connected to myoverlaynetwork")
+        await s.see(f"{name} connected to myoverlaynetwork")
         # THEN the engine of its node has done it, and the journal says where
-        assert "myoverlaynetwork" in s.ends("manager-2", box)
+        assert "myoverlaynetwork" in s.endpoints("manager-2", name)
         assert s.journal()[-1][1].endswith("on manager-2")
         # WHEN it is detached by a typed line THEN it is found there too
-        await s.until(lambda: any(c.name == box and len(c.networks) == 2 for c in _containers(s)), "its second network")
-        await s.line(f"docker network disconnect myoverlaynetwork {box}")
-        await s.see(f"Disconnect {box} from myoverlaynetwork?")
+        await s.until(
+            lambda: any(c.name == name and len(c.networks) == 2 for c in _containers(s)), "its second network"
+        )
+        await s.line(f"docker network disconnect myoverlaynetwork {name}")
+        await s.see(f"Disconnect {name} from myoverlaynetwork?")
         await s.press("y")
-        await s.see(f"{box} disconnected from myoverlaynetwork")
-        assert "myoverlaynetwork" not in s.ends("manager-2", box)
+        await s.see(f"{name} disconnected from myoverlaynetwork")
+        assert "myoverlaynetwork" not in s.endpoints("manager-2", name)
 
 
-async def test_a_network_that_is_in_use_names_who_holds_it_and_lets_go_by_a_number() -> None:
+async def test_network_in_use_lists_its_users_and_detaches_by_number() -> None:
     async with stage("networks") as s:
         s.cursor("myoverlaynetwork")
         # WHEN it is to be removed
         await s.press("ctrl+d")
         # THEN all who hold it are named, and nothing was sent
-        await s.see("It is in use by 2 services. Nothing was removed.", "webapp1.3", "10.0.9.8")
-        await s.see("mysql reaches webapp1 over this network only.", "not asked")
+        await s.see("The network is in use by 2 services. Nothing was removed.", "webapp1.3", "10.0.9.8")
+        await s.see("mysql reaches webapp1 over this network only.", "not checked")
         assert s.journal() == []
-        # WHEN a number is pressed THEN that one is asked about
+        # WHEN a number is pressed THEN that one needs confirmation
         await s.press("2")
         await s.see("Update webapp1?", "docker service update --network-rm myoverlaynetwork webapp1")
         await s.press("escape")
@@ -232,19 +233,19 @@ async def test_a_network_that_is_in_use_names_who_holds_it_and_lets_go_by_a_numb
         assert s.network("myoverlaynetwork") is not None
 
 
-async def test_a_network_that_nobody_uses_is_removed_after_its_plan_and_can_be_made_again() -> None:
+async def test_unused_network_is_removed_after_its_plan_with_an_undo() -> None:
     async with stage("networks") as s:
         await s.line("docker network create --label team=shop --subnet 172.30.0.0/16 lonely")
         await s.until(lambda: any(n.name == "lonely" for n in _snapshot(s).networks.values()), "lonely")
         s.cursor("lonely")
         # WHEN it is removed THEN its plan comes first, with Cancel under the cursor
         await s.press("ctrl+d")
-        await s.see("nothing has been done yet", "Nothing uses lonely", "--label team=shop lonely")
+        await s.see("not applied yet", "Nothing uses lonely", "--label team=shop lonely")
         await s.press("enter")
         await s.see("cancelled, nothing was sent")
         assert s.network("lonely", "manager-1") is not None
         await s.press("ctrl+d")
-        await s.see("nothing has been done yet")
+        await s.see("not applied yet")
         await s.press("tab", "enter")
         await s.until(lambda: s.network("lonely", "manager-1") is None, "its end")
         # THEN the journal has the line that makes it again
@@ -253,13 +254,13 @@ async def test_a_network_that_nobody_uses_is_removed_after_its_plan_and_can_be_m
         assert "--subnet 172.30.0.0/16" in undo
 
 
-async def test_prune_removes_by_name_on_each_node_what_is_marked_and_leaves_what_a_stopped_container_needs() -> None:
+async def test_prune_removes_marked_networks_and_spares_stopped_containers() -> None:
     async with stage("networks") as s:
         # WHEN networks are pruned
         await s.line("prune")
-        # THEN what goes and what stays is named with why
+        # THEN the networks to remove and to keep are listed with reasons
         await s.see("Prune networks", "build_default", "its compose project has no container", "worker-1")
-        await s.see("report_default", "stopped, needs it", "not asked")
+        await s.see("report_default", "(stopped) needs it", "not checked")
         # THEN Cancel has the focus: enter does nothing
         await s.press("enter")
         await s.see("cancelled, nothing was sent")
@@ -275,7 +276,7 @@ async def test_prune_removes_by_name_on_each_node_what_is_marked_and_leaves_what
         assert s.journal() == [(line, "network build_default on worker-1", "done")]
 
 
-async def test_in_production_the_word_is_typed_before_anything_is_pruned() -> None:
+async def test_prune_in_production_requires_typed_confirmation() -> None:
     async with stage("networks", mark="production") as s:
         await s.line("prune")
         await s.see("PRODUCTION", "Type prune to continue")
@@ -298,27 +299,27 @@ async def test_a_read_only_session_connects_removes_and_prunes_nothing() -> None
         assert s.journal() == []
 
 
-async def test_an_overlay_is_made_by_the_form_after_its_subnet_was_mended() -> None:
+async def test_overlay_is_created_after_its_subnet_is_fixed() -> None:
     async with stage("networks") as s:
         # GIVEN the form of a new network
         await s.press("n")
         await s.see("new network", "Subnets in use", "10.20.0.0/16")
         await s.type("shop")
-        await s.press("tab", "right", "tab")
-        await s.see("containers of all nodes talk together")
+        await s.press("tab", "tab")
+        await s.see("containers across all nodes")
         # WHEN a subnet is typed that the nodes themselves are on
         await s.type("10.20.0.0/16")
-        await s.see("nodes would lose contact", "10.20.0.0/16 against those in use", "down, not asked")
-        # THEN it cannot be made, and the offer mends it
+        await s.see("nodes would lose contact", "10.20.0.0/16 vs. subnets in use", "down, skipped")
+        # THEN it cannot be created, and the suggestion fixes it
         await s.press("ctrl+s")
         assert s.network("shop") is None
         await s.press("ctrl+o")
         await s.see("253 addresses")
         await s.press("ctrl+s")
         await s.until(lambda: s.network("shop") is not None, "the network")
-        made = s.network("shop")
-        assert made is not None
-        assert made["Driver"] == "overlay"
+        network = s.network("shop")
+        assert network is not None
+        assert network["Driver"] == "overlay"
         # THEN the list is shown with it under the cursor
         await s.until(lambda: s.app.main.location.view == "networks", "the list")
 
@@ -339,21 +340,22 @@ def _toast(s: Stage) -> str:
     return screen_text(s.app)
 
 
-async def test_a_bridge_is_made_on_the_node_that_is_chosen() -> None:
+async def test_bridge_is_created_on_the_chosen_node() -> None:
     async with stage("networks") as s:
         await s.press("n")
-        await s.see("Name is needed")
+        await s.see("Name is required")
         await s.type("far_net")
-        # WHEN the other node is chosen at the last field, behind the button going back
+        # WHEN the bridge driver is chosen, and the other node in the last field
+        await s.press("tab", "b", "shift+tab")
         await s.press("shift+tab", "shift+tab")
-        await s.see("of 2")
+        await s.see("2 choices")
         await s.press("right", "ctrl+s")
-        # THEN it is made on that node, and not on this one
+        # THEN it is created on that node, and not on this one
         await s.until(lambda: s.network("far_net", "worker-1") is not None, "the network on worker-1")
         assert s.network("far_net", "manager-1") is None
 
 
-async def test_what_is_left_of_a_container_that_is_gone_is_taken_off_by_force() -> None:
+async def test_stale_endpoint_is_disconnected_by_force() -> None:
     async with stage("networks") as s:
         # GIVEN an endpoint without its container
         network = s.network("myoverlaynetwork")
@@ -361,7 +363,7 @@ async def test_what_is_left_of_a_container_that_is_gone_is_taken_off_by_force() 
         end = {"Name": "ghost", "EndpointID": "e" * 64, "MacAddress": "", "IPv4Address": "10.0.9.77/24"}
         host = s.server.world.hosts["manager-1"]
         host.stale[network["Id"]] = {"f" * 64: {**end, "IPv6Address": ""}}
-        # WHEN the network is to be removed THEN it is named as stale, and let go of by force
+        # WHEN the network is to be removed THEN the endpoint is listed as stale, and force-disconnected
         s.cursor("myoverlaynetwork")
         await s.press("ctrl+d")
         await s.see("and 1 stale endpoint. Nothing was removed.", "ghost", "stale", "nothing: its container is gone")
@@ -371,22 +373,22 @@ async def test_what_is_left_of_a_container_that_is_gone_is_taken_off_by_force() 
         await s.until(lambda: not host.stale[network["Id"]], "the end of what was left")
 
 
-async def test_a_pasted_line_fills_the_form_that_connects() -> None:
+async def test_pasted_connect_command_fills_the_connect_form() -> None:
     async with stage("networks", second="manager-2") as s:
         await s.press("n")
-        await s.see("Name is needed")
+        await s.see("Name is required")
         # WHEN a docker command that connects a container of another node is pasted into any form
         s.app.main.on_paste(events.Paste("docker network connect --alias adm --ip 10.0.9.99 myoverlaynetwork adminer"))
         # THEN the form of that verb is filled in, and done on the node of the container
-        await s.see("connect a container", "10.0.9.99", "Interfaces afterwards")
-        await s.until(lambda: ", as adm" in screen_text(s.app), "what was asked")
+        await s.see("connect a container", "10.0.9.99", "Resulting interfaces")
+        await s.until(lambda: ", as adm" in screen_text(s.app), "the alias")
         await s.press("ctrl+s")
-        await s.until(lambda: "myoverlaynetwork" in s.ends("manager-2", "adminer"), "the endpoint")
-        assert s.ends("manager-2", "adminer")["myoverlaynetwork"]["Aliases"] == ["adm"]
+        await s.until(lambda: "myoverlaynetwork" in s.endpoints("manager-2", "adminer"), "the endpoint")
+        assert s.endpoints("manager-2", "adminer")["myoverlaynetwork"]["Aliases"] == ["adm"]
         await s.until(lambda: s.app.main.location.view == "endpoints", "its endpoints")
 
 
-async def test_addresses_are_counted_when_a_container_comes_and_goes() -> None:
+async def test_address_count_follows_connect_and_disconnect() -> None:
     # GIVEN the list of networks with a new one, where no list of containers was shown before
     async with stage("networks") as s:
 
@@ -398,10 +400,10 @@ async def test_addresses_are_counted_when_a_container_comes_and_goes() -> None:
 
         await s.line("network create quay")
         await used("0")
-        # WHEN a container is connected THEN its address is counted as soon as that is told
+        # WHEN a container is connected THEN its address is counted
         await s.line("network connect quay cert-watcher")
         await used("1")
-        # WHEN it is taken off THEN the network that it left is told of too
+        # WHEN it is disconnected THEN the network is updated too
         await s.line("network disconnect quay cert-watcher")
         await s.see("Disconnect cert-watcher from quay?", "loses its address")
         await s.press("y")

@@ -46,7 +46,7 @@ async def test_production_asks_before_a_copy_or_an_edit_overwrites(
         await s.pilot.press("e")
         await s.see("Type toolbox to continue")
         await s.pilot.press("escape")
-        await s.see("/note stays as it is. Your text is in")
+        await s.see("/note is unchanged. Your text is in")
         assert files.read("/note") == "copied\n"
         assert [path.read_text() for path in tmp_path.glob("note.*")] == ["edited\n"]
         assert sorted(s.outcomes) == ["cancelled", "done"]
@@ -68,8 +68,8 @@ async def test_a_mounted_file_is_written_in_place_after_a_yes(tmp_path: Path) ->
     (tmp_path / "new").write_text("new\n")
     async with stage("containers") as s:
         files = toolbox(s)
-        box = next(b for b in s.server.api.host.containers.values() if b["Name"] == "/toolbox")
-        box["Mounts"].append({"Type": "bind", "Source": "/srv/app.conf", "Destination": "/app.conf", "RW": True})
+        container = next(b for b in s.server.api.host.containers.values() if b["Name"] == "/toolbox")
+        container["Mounts"].append({"Type": "bind", "Source": "/srv/app.conf", "Destination": "/app.conf", "RW": True})
         files.write("/app.conf", "old\n")
         await s.line(f"cp {tmp_path}/new toolbox:/app.conf")
         await s.see("Overwrite in place")

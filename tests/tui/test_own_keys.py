@@ -1,4 +1,4 @@
-"""Pages that take keys before all others: what is declared is done, shown, found in help, and may be moved."""
+"""Pages with their own keys: declared actions are implemented, shown, listed in help, and can be rebound."""
 
 from __future__ import annotations
 
@@ -18,47 +18,47 @@ from tui.screens.own_keys import OwnKeysPage
 
 
 def filled(app: DnetApp) -> Form:
-    """Values that were filled in."""
-    found = page(app).form
-    assert found is not None
-    return found
+    """The open form."""
+    form = page(app).form
+    assert form is not None
+    return form
 
 
-def _moved(**keys: str) -> tuple[DnetApp, Sender]:
-    """The app with some keys of forms on others."""
+def _rebound(**keys: str) -> tuple[DnetApp, Sender]:
+    """The app with some form actions rebound to other keys."""
     return staged(keys={name.replace("_", ".", 1): [key] for name, key in keys.items()})
 
 
-async def test_everything_that_is_declared_for_forms_is_done() -> None:
+async def test_every_declared_form_action_is_implemented() -> None:
     # GIVEN a form
     app, _ = staged()
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
-        # WHEN its declared actions are laid beside what it does THEN none lacks, and none is there for nothing
-        declared = {action.id for action in app.main.keymap.own.of_view("form") if action.mode.startswith("form")}
+        # THEN the declared and the implemented actions are the same
+        declared = {action.id for action in app.main.keymap.mode_keys.of_view("form") if action.mode.startswith("form")}
         assert set(page(app).acts) == declared
 
 
 @pytest.mark.parametrize("view", ["join", "tokens", "unlock", "reach"])
-async def test_everything_that_is_declared_for_a_page_is_done(view: str) -> None:
+async def test_every_declared_page_action_is_implemented(view: str) -> None:
     # GIVEN a page that takes keys before all others
     app = make_app(live(world()), view="nodes")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
         app.main.go(Location(view, (Key(Kind.NODE, "n-1"),) if view == "reach" else ()))
         await until(pilot, lambda: view in app.main.pages and app.main.page.ready)
-        # WHEN its declared actions are laid beside what it does THEN none lacks, and none is there for nothing
+        # THEN the declared and the implemented actions are the same
         shown = app.main.page
         assert isinstance(shown, OwnKeysPage)
-        assert set(shown.acts) == {action.id for action in app.main.keymap.own.of_view(view)}
+        assert set(shown.acts) == {action.id for action in app.main.keymap.mode_keys.of_view(view)}
         # AND its modes are declared
         assert set(shown.modes) <= set(MODES)
 
 
-async def test_the_tokens_answer_to_keys_that_were_moved() -> None:
-    # GIVEN the page of tokens with joining on J, and one key that is another's there
+async def test_tokens_page_uses_rebound_keys() -> None:
+    # GIVEN the tokens page with join on F7, and one binding that clashes
     app = make_app(live(world()), view="nodes", keys={"tokens.join": ["F7"], "tokens.leave": ["E"]})
     assert [clash.text for clash in app.main.keymap.clashes] == ["E is taken by settings in Tokens."]
     async with app.run_test(size=(80, 24)) as pilot:
@@ -75,7 +75,7 @@ async def test_the_tokens_answer_to_keys_that_were_moved() -> None:
 
 
 @pytest.mark.parametrize("width", [80, 120, 160])
-async def test_help_knows_the_keys_of_a_form_and_comes_back_to_it(width: int) -> None:
+async def test_help_lists_form_keys_and_returns_to_the_form(width: int) -> None:
     # GIVEN a form in which something is typed
     app, _ = staged()
     async with app.run_test(size=(width, 48)) as pilot:
@@ -83,16 +83,17 @@ async def test_help_knows_the_keys_of_a_form_and_comes_back_to_it(width: int) ->
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx")
-        # THEN its last row has eight keys at most, with those that send, tell more, and leave
+        # THEN the footer has at most eight keys, including submit, help and leave
         foot = screen_text(app).splitlines()[-1]
-        assert all(word in foot for word in ("^s create", "F1 about", "F9 keys", "esc leave"))
+        field_help = "F1 about" if width == 80 else "F1 field help"
+        assert all(word in foot for word in ("^s create", field_help, "F9 keys", "esc leave")), foot
         assert len(foot.split("  ")) <= 8 + foot.count("    ")
-        # WHEN its help is asked for
+        # WHEN its help is requested
         await pilot.press("f9")
         # THEN its keys come first, and what cannot be pressed here is not there
-        await until(pilot, shows(app, "Finding a field"))
+        await until(pilot, shows(app, "Field search"))
         text = screen_text(app)
-        assert "take suggestion" in text
+        assert "use suggestion" in text
         assert "columns left" not in text
         # WHEN it is left THEN the form is there as it was
         await pilot.press("escape")
@@ -100,9 +101,9 @@ async def test_help_knows_the_keys_of_a_form_and_comes_back_to_it(width: int) ->
         assert filled(app).values["IMAGE"] == ("nginx",)
 
 
-async def test_a_key_of_a_form_may_be_moved() -> None:
-    # GIVEN sending on F8, and the offer on F6
-    app, changes = _moved(form_send="f8", form_offer="f6")
+async def test_form_key_can_be_rebound() -> None:
+    # GIVEN sending on F8, and the suggestion on F6
+    app, changes = _rebound(form_send="f8", form_offer="f6")
     assert app.main.keymap.clashes == []
     async with app.run_test(size=(100, 30)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
@@ -111,19 +112,19 @@ async def test_a_key_of_a_form_may_be_moved() -> None:
         # THEN the footer says so
         foot = screen_text(app).splitlines()[-1]
         assert "F8 create" in foot
-        assert "F6 suggestion" in foot
+        assert "F6 use suggestion" in foot
         # WHEN the old key is pressed THEN nothing is sent, nor is a file written
         await pilot.press(*"nginx", "ctrl+s")
         await until(pilot, shows(app, "nginx"))
-        assert not changes.asked
+        assert not changes.requests
         assert "saved to" not in screen_text(app)
         # WHEN the new one is THEN it is sent
         await pilot.press("f8")
-        await until(pilot, lambda: bool(changes.asked))
+        await until(pilot, lambda: bool(changes.requests))
 
 
-async def test_what_one_types_in_is_left_also_when_the_way_back_is_a_letter() -> None:
-    # GIVEN the way back on a letter
+async def test_esc_leaves_a_form_when_back_is_bound_to_a_letter() -> None:
+    # GIVEN back bound to a letter
     app, _ = staged(keys={"back": ["Q"]})
     async with app.run_test(size=(100, 30)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
@@ -132,14 +133,14 @@ async def test_what_one_types_in_is_left_also_when_the_way_back_is_a_letter() ->
         # WHEN the letter is pressed THEN it is typed
         await pilot.press("Q")
         assert filled(app).values["IMAGE"] == ("Q",)
-        # WHEN esc is pressed THEN the list is back, and the footer had said so
+        # WHEN esc is pressed THEN the list is back, and the footer shows that key
         assert "esc leave" in screen_text(app).splitlines()[-1]
         await pilot.press("escape", "escape")
         await until(pilot, lambda: app.main.location == Location("services") or app.main.location.view == "services")
 
 
-async def test_a_look_at_help_forgets_nobody_who_waits_for_the_form() -> None:
-    # GIVEN a line whose network is made on the way
+async def test_opening_help_keeps_the_forms_caller() -> None:
+    # GIVEN a network form opened from the command line
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
@@ -152,21 +153,21 @@ async def test_a_look_at_help_forgets_nobody_who_waits_for_the_form() -> None:
         await until(pilot, shows(app, "is focused, so its keys come first"))
         await pilot.press("escape")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
-        # THEN the line goes on once the network is made
+        # THEN the line goes on once the network is created
         await pilot.press("ctrl+s")
-        await until(pilot, lambda: bool(changes.asked))
-        changes.on.done(Outcome(changes.asked[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
+        await until(pilot, lambda: bool(changes.requests))
+        changes.on.done(Outcome(changes.requests[-1], OutcomeState.DONE, "Done.", responses=({"Id": "n-new"},)))
         await until(pilot, lambda: app.main.command.is_open)
 
 
-async def test_the_palette_has_what_a_form_can_do() -> None:
+async def test_palette_lists_form_actions() -> None:
     # GIVEN a form
     app, _ = staged()
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
-        # WHEN the palette is asked for the next section THEN it is there, and goes to it
+        # WHEN the palette is requested the next section THEN it is there, and goes to it
         before = filled(app).page
         await pilot.press("ctrl+p")
         await until(pilot, lambda: app.screen is not app.main)
@@ -176,6 +177,6 @@ async def test_the_palette_has_what_a_form_can_do() -> None:
         await until(pilot, lambda: filled(app).page != before)
 
 
-def test_the_app_of_the_tests_has_no_clash() -> None:
-    # GIVEN the default keys WHEN the app is made THEN nothing was given up
+def test_default_keymap_has_no_clashes() -> None:
+    # GIVEN the default keys WHEN the app is created THEN no binding clashes
     assert make_app().main.keymap.clashes == []

@@ -1,4 +1,4 @@
-"""The smallest changes on screen: how many replicas, which image."""
+"""The inline prompts for scaling and for changing the image."""
 
 from __future__ import annotations
 
@@ -35,29 +35,29 @@ async def on_web(pilot: Pilot[Any]) -> None:
 
 
 @pytest.mark.parametrize("size", [(160, 48), (80, 24)])
-async def test_a_number_says_what_follows_while_it_is_typed(size: tuple[int, int]) -> None:
+async def test_scale_prompt_previews_the_effect_while_typing(size: tuple[int, int]) -> None:
     # GIVEN the prompt of a service
     app = app_of()
-    said: list[str] = []
+    commands: list[str] = []
     async with app.run_test(size=size) as pilot:
         await on_web(pilot)
         assert "Scale web" in await pressed(pilot, "s")
-        # WHEN more are typed THEN where they find room
+        # WHEN a higher number is typed THEN it shows where the tasks fit
         text = await pressed(pilot, "4")
         assert "2 → 4" in text
         assert "+2 tasks; nothing restarts" in text
-        assert "room      3 nodes" in text
-        # WHEN fewer THEN what stops
+        assert "capacity  3 nodes" in text
+        # WHEN a lower one is typed THEN it shows which tasks stop
         text = await pressed(pilot, "minus", "minus", "minus")
         assert "2 → 1" in text
-        assert "stops     1 of the 2 tasks on mgr and w1" in text
+        assert "stops     web.2 on w1" in text
         # AND enter hands over the docker command
-        app.main.change = lambda line, **_: said.append(line)  # type: ignore[method-assign]
+        app.main.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
         await pressed(pilot, "enter")
-        assert said == ["docker service scale web=1"]
+        assert commands == ["docker service scale web=1"]
 
 
-async def test_an_image_says_what_it_costs() -> None:
+async def test_image_prompt_previews_the_restarts() -> None:
     # GIVEN the prompt of an image, with a tag that is there
     app = app_of()
     cluster = cluster_of(app)
@@ -67,15 +67,15 @@ async def test_an_image_says_what_it_costs() -> None:
         await on_web(pilot)
         text = await pressed(pilot, "i")
         assert "Image of web" in text
-        assert "made 2 h ago, on this node" in text
-        # WHEN it is chosen THEN what it costs and what it equals
+        assert "created 2 h ago, on this node" in text
+        # WHEN it is chosen THEN the restarts and the equivalent command are shown
         text = await pressed(pilot, "down", "down", "tab")
         assert "2 tasks restart, 1 at a time" in text
-        assert "equals    docker service update --image shop/web:2 web" in text
-        assert "failing   pauses after the first failure; ^l rolls back" in text
+        assert "command   docker service update --image shop/web:2 web" in text
+        assert "failure   pauses after the first failure; ^l rolls back" in text
 
 
-async def test_a_prompt_goes_over_into_the_form() -> None:
+async def test_ctrl_e_opens_the_prompt_as_a_form() -> None:
     # GIVEN a number that is typed WHEN ^e is pressed THEN the edit form of the service is there
     app = app_of()
     async with app.run_test(size=(80, 24)) as pilot:
@@ -86,8 +86,8 @@ async def test_a_prompt_goes_over_into_the_form() -> None:
         assert not app.main.prompt_pane.is_open
 
 
-async def test_tasks_are_read_where_what_they_reserve_matters() -> None:
-    # GIVEN a service that reserves memory, and a list that keeps no tasks up
+async def test_tasks_are_listed_when_reservations_matter() -> None:
+    # GIVEN a service that reserves memory, and a view that does not watch tasks
     import msgspec
 
     from backends.model import Resources
@@ -97,13 +97,13 @@ async def test_tasks_are_read_where_what_they_reserve_matters() -> None:
     app = app_of()
     cluster = cluster_of(app)
     snapshot = cluster.snapshot
-    asked: list[Kind] = []
+    requested: list[Kind] = []
 
     class Engine:
         endpoint, api_version = "nowhere", "1.41"
 
         async def list(self, kind: Kind, filters: object = None) -> list[Any]:
-            asked.append(kind)
+            requested.append(kind)
             return [*snapshot.tasks.values()]
 
     listed = {kind: at for kind, at in snapshot.listed.items() if kind is not Kind.TASK}
@@ -118,27 +118,30 @@ async def test_tasks_are_read_where_what_they_reserve_matters() -> None:
             if "GiB free" in text:
                 break
             await pilot.pause()
-        # THEN they are asked for once, and the room is known
+        # THEN they are requested once, and the room is known
         assert "memory ✓ 18 GiB free" in text
-        assert asked == [Kind.TASK]
+        assert requested == [Kind.TASK]
 
 
-async def test_a_scale_by_somebody_else_is_shown_before_enter_overwrites_it() -> None:
+async def test_concurrent_scale_is_shown_before_enter_overwrites_it() -> None:
     # GIVEN a new number for a service with two replicas
     app = app_of()
-    said: list[str] = []
+    commands: list[str] = []
     async with app.run_test(size=(80, 24)) as pilot:
         await on_web(pilot)
         assert "2 → 4" in await pressed(pilot, "s", "4")
-        # WHEN somebody else scales it
+        # WHEN someone else scales it
         cluster = cluster_of(app)
-        web = next(one for one in cluster.snapshot.services.values() if one.name == "web")
+        web = next(service for service in cluster.snapshot.services.values() if service.name == "web")
         services = by_id(
-            *(structs.replace(one, replicas=3) if one is web else one for one in cluster.snapshot.services.values())
+            *(
+                structs.replace(service, replicas=3) if service is web else service
+                for service in cluster.snapshot.services.values()
+            )
         )
         cluster.change(replace(cluster.snapshot, services=services), Changes(keys=frozenset({web.key})))
         await until(pilot, lambda: "3 → 4" in screen_text(app))
-        # THEN an enter that was on its way does nothing
-        app.main.change = lambda line, **_: said.append(line)  # type: ignore[method-assign]
-        assert "somebody else scaled it" in await pressed(pilot, "enter")
-        assert said == []
+        # THEN the next enter does nothing
+        app.main.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
+        assert "someone else just scaled it" in await pressed(pilot, "enter")
+        assert commands == []

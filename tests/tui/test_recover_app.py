@@ -8,31 +8,38 @@ from backends.cluster import EngineCluster
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.transport.base import transport_for
-from tests.contract.test_changer_contract import Desk, desk
+from tests.contract.test_changer_contract import ChangerHarness, harness
 from tests.contract.test_recover import Interruption
-from tests.tui.stage import make_app
+from tests.tui.stage import make_app, screen_text
 from tests.tui.test_changing_app import Stage
 
-__all__ = ["desk"]
+__all__ = ["harness"]
 
 
-@pytest.mark.parametrize(("key", "way", "size"), [("f", "Finish", (80, 24)), ("u", "Undo", (160, 48))])
+@pytest.mark.parametrize(("key", "action", "size"), [("f", "Finish", (80, 24)), ("u", "Undo", (160, 48))])
 async def test_the_next_start_offers_to_finish_or_undo(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch, key: str, way: str, size: tuple[int, int]
+    harness: ChangerHarness, monkeypatch: pytest.MonkeyPatch, key: str, action: str, size: tuple[int, int]
 ) -> None:
     for name in ("one", "two"):
-        await desk.changer.submit(await desk.prepare(f"service create -d --name {name} --replicas 0 nginx"))
-    prepared = await desk.prepare("service scale -d one=1 two=1")
-    await Interruption(desk, monkeypatch, 2, arrives=False).kill(desk.changer.submit(prepared))
-    records = desk.path.parent / "unfinished"
-    engine = SdkEngine(transport_for(EndpointSpec(f"unix://{desk.server.socket_path}")))
-    app = make_app(cluster=EngineCluster(engine), journal=desk.path, clock=desk.changer.now)
+        await harness.changer.submit(await harness.prepare(f"service create -d --name {name} --replicas 0 nginx"))
+    prepared = await harness.prepare("service scale -d one=1 two=1")
+    await Interruption(harness, monkeypatch, 2, arrives=False).kill(harness.changer.submit(prepared))
+    records = harness.path.parent / "unfinished"
+    engine = SdkEngine(transport_for(EndpointSpec(f"unix://{harness.server.socket_path}")))
+    app = make_app(cluster=EngineCluster(engine), journal=harness.path, clock=harness.changer.now)
     async with app.run_test(size=size) as pilot:
-        stage = Stage(app, pilot, desk.server)
+        stage = Stage(app, pilot, harness.server)
         await stage.see("Unfinished: Scale")
         await stage.see("1 of 2 steps done")
+        await pilot.press("escape")
+        await stage.gone("Unfinished: Scale")
+        await pilot.press(*":recover")
+        await stage.see("Finishes or undoes")
+        assert "Forces a new cluster" not in screen_text(app)
+        await pilot.press("enter")
+        await stage.see("1 of 2 steps done")
         await pilot.press(key)
-        await stage.see(f"{way}: Scale")
+        await stage.see(f"{action}: Scale")
         assert (stage.replicas("one"), stage.replicas("two")) == (1, 0)
         await pilot.press("y")
         await stage.until(lambda: not any(records.iterdir()), "the removal of the record")

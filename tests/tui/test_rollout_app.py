@@ -13,7 +13,7 @@ from textual.pilot import Pilot
 from backends.api import Json, LogBatch, LogLine, LogOptions
 from backends.model import Key, Kind, Snapshot
 from tests.tui.stage import NOW as STAGE_NOW
-from tests.tui.stage import cluster_of, everything, live, make_app, screen_text
+from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import until
 from tests.unit.state import rollout_world as rollouts
 from tui.app import DnetApp
@@ -24,7 +24,7 @@ assert STAGE_NOW < rollouts.NOW
 
 
 def staged(snapshot: Snapshot) -> Snapshot:
-    """Live, with a manager's engine, at the rollout's own moment."""
+    """A live manager snapshot at the time of the rollout."""
     base = live()
     return replace(
         base,
@@ -43,7 +43,7 @@ def app_of(snapshot: Snapshot, view: str = "rollouts", **more: Any) -> DnetApp:
 
 
 async def shown(app: DnetApp, pilot: Pilot[Any], text: str) -> str:
-    """The screen once ``text`` is on it, or as it is after long enough."""
+    """The screen once it shows ``text``, or after a timeout."""
     for _ in range(100):
         if text in screen_text(app):
             break
@@ -52,12 +52,12 @@ async def shown(app: DnetApp, pilot: Pilot[Any], text: str) -> str:
 
 
 def with_log(app: DnetApp, lines: Sequence[str]) -> list[tuple[Key, LogOptions]]:
-    """The cluster answers each log with these lines; what was asked for."""
-    asked: list[tuple[Key, LogOptions]] = []
+    """Makes every log return these lines; returns the list that records the requests."""
+    requests: list[tuple[Key, LogOptions]] = []
 
     @asynccontextmanager
     async def logs(key: Key, options: LogOptions) -> AsyncIterator[AsyncIterator[LogBatch]]:
-        asked.append((key, options))
+        requests.append((key, options))
 
         async def batches() -> AsyncIterator[LogBatch]:
             yield LogBatch(tuple(LogLine(None, "stderr", text) for text in lines))
@@ -65,24 +65,24 @@ def with_log(app: DnetApp, lines: Sequence[str]) -> list[tuple[Key, LogOptions]]
         yield batches()
 
     cluster_of(app).logs = logs  # type: ignore[method-assign]
-    return asked
+    return requests
 
 
 @pytest.mark.parametrize("size", [(160, 48), (120, 36), (80, 24), (60, 15)])
-async def test_a_rollout_is_gone_into_and_left_running(size: tuple[int, int]) -> None:
+async def test_rollout_is_opened_and_left_running(size: tuple[int, int]) -> None:
     # GIVEN the list of rollouts
     app = app_of(rollouts.midway())
     async with app.run_test(size=size) as pilot:
         assert "updating" in await shown(app, pilot, "updating")
         # WHEN one is opened
         await pilot.press("enter")
-        # THEN it tells its replicas, its failure in full, and how near the policy is
+        # THEN it shows its replicas, the full error, and the failures left before rollback
         text = await shown(app, pilot, "api › update")
         assert "api › update" in text
         if size[1] > 20:
             assert "1 failure of 1 allowed before rollback" in text
             assert text.count("No such image: shop/api:2") >= 1
-            assert "◐ again" in text
+            assert "◐ retrying" in text
         assert cluster_of(app).watched[-1:] == [] or SERVICE.id in cluster_of(app).watched[-1].services
         # AND b leads back, the rollout going on
         await pilot.press("b")
@@ -91,29 +91,29 @@ async def test_a_rollout_is_gone_into_and_left_running(size: tuple[int, int]) ->
         assert app.main.location.cursor == SERVICE
 
 
-async def test_the_cursor_begins_at_what_failed_and_its_log_is_read_once() -> None:
+async def test_cursor_starts_at_the_failure_and_its_log_is_read_once() -> None:
     # GIVEN a failed try that had a container
     base = rollouts.midway()
     failed = rollouts.new(2, "failed", container_id="c-2", exit_code=1, error="task: non-zero exit (1)")
     snapshot = replace(base, tasks={**base.tasks, failed.id: failed})
     app = app_of(snapshot, "services")
-    asked = with_log(app, ["starting", "cannot reach db"])
+    requests = with_log(app, ["starting", "cannot reach db"])
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
         app.main.go(Location("rollout", (SERVICE,)))
         await shown(app, pilot, "Slot 2, first attempt")
         text = await shown(app, pilot, "cannot reach db")
-        # THEN its last words stand beside it, and they were asked for once, at their end
+        # THEN its last log lines are shown beside it, read once without following
         assert "Slot 2, first attempt" in text
         assert "cannot reach db" in text
-        assert [(key.id, options.follow) for key, options in asked] == [(failed.id, False)]
-        # AND a frame later they are not asked for again
-        cluster_of(app).change(app.main.cluster.snapshot, everything(app.main.cluster.snapshot))
+        assert [(key.id, options.follow) for key, options in requests] == [(failed.id, False)]
+        # AND a frame later they are not requested again
+        cluster_of(app).change(app.main.cluster.snapshot, all_changed(app.main.cluster.snapshot))
         await pilot.pause()
-        assert len(asked) == 1
+        assert len(requests) == 1
 
 
-async def test_a_rollout_that_is_rolled_back_meanwhile_says_so() -> None:
+async def test_rollback_by_the_engine_is_shown() -> None:
     # GIVEN a rollout on screen
     app = app_of(rollouts.midway(), "services")
     async with app.run_test(size=(160, 48)) as pilot:
@@ -122,7 +122,7 @@ async def test_a_rollout_that_is_rolled_back_meanwhile_says_so() -> None:
         await pilot.pause()
         # WHEN the engine rolls it back
         after = staged(rollouts.rolled_back())
-        cluster_of(app).change(after, everything(after))
+        cluster_of(app).change(after, all_changed(after))
         # THEN that is what it says, with the reason, and never that it converged
         text = await shown(app, pilot, "was rolled back")
         assert "▲ rolled back" in text
@@ -149,14 +149,14 @@ async def test_the_cursor_stays_on_a_slot_whose_task_is_replaced() -> None:
         # WHEN its slot gets a new task
         tasks = {id: task for id, task in base.tasks.items() if id != old.id} | {new.id: new}
         after = staged(replace(base, tasks=tasks))
-        cluster_of(app).change(after, everything(after))
+        cluster_of(app).change(after, all_changed(after))
         await until(pilot, lambda: table.cursor_key == new.key)
         # THEN no row is gone, and keys do nothing before it was seen
-        assert "is gone" not in screen_text(app)
+        assert "no longer exists" not in screen_text(app)
         assert table.targets == ()
 
 
-async def test_rolling_back_goes_the_way_of_all_changes() -> None:
+async def test_rollback_is_refused_in_a_read_only_session() -> None:
     # GIVEN a rollout on screen in a read-only session
     app = app_of(rollouts.midway(), "services", readonly=True)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -168,27 +168,27 @@ async def test_rolling_back_goes_the_way_of_all_changes() -> None:
         assert "read-only" in await shown(app, pilot, "read-only")
 
 
-async def test_rolling_back_sends_the_docker_line() -> None:
+async def test_rollback_key_sends_the_docker_command() -> None:
     # GIVEN a rollout on screen
     app = app_of(rollouts.midway(), "services")
-    said: list[str] = []
+    commands: list[str] = []
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.main.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
-        app.main.change = lambda line, **_: said.append(line)  # type: ignore[method-assign]
+        app.main.change = lambda line, **_: commands.append(line)  # type: ignore[method-assign]
         await pilot.press("ctrl+l")
         await pilot.pause()
-        assert said == ["docker service rollback api"]
+        assert commands == ["docker service rollback api"]
 
 
-async def test_settings_that_differ_are_named_once_they_are_read() -> None:
+async def test_changed_settings_are_named_without_their_values() -> None:
     # GIVEN an engine that knows the spec of before
     app = app_of(rollouts.midway(), "services")
-    asked: list[Key] = []
+    requests: list[Key] = []
 
     async def inspect(key: Key) -> Json:
-        asked.append(key)
+        requests.append(key)
         old: dict[str, Json] = {"Image": "shop/api:1", "Env": ["LEVEL=info"]}
         new: dict[str, Json] = {"Image": "shop/api:2", "Env": ["LEVEL=debug"]}
         return {
@@ -202,14 +202,14 @@ async def test_settings_that_differ_are_named_once_they_are_read() -> None:
         app.main.go(Location("rollout", (SERVICE,)))
         # THEN it says which, and asks no more for the same rollout
         assert "shop/api:1 → shop/api:2 and env LEVEL" in await shown(app, pilot, "env LEVEL")
-        cluster_of(app).change(app.main.cluster.snapshot, everything(app.main.cluster.snapshot))
+        cluster_of(app).change(app.main.cluster.snapshot, all_changed(app.main.cluster.snapshot))
         await pilot.pause()
-        assert asked == [SERVICE]
-        # AND no value is told
+        assert requests == [SERVICE]
+        # AND no value is shown
         assert "debug" not in screen_text(app)
 
 
-async def test_a_service_that_goes_while_it_is_watched() -> None:
+async def test_service_removed_during_its_rollout_is_reported() -> None:
     # GIVEN a rollout on screen WHEN its service is removed THEN the page says so
     app = app_of(rollouts.midway(), "services")
     async with app.run_test(size=(120, 36)) as pilot:
@@ -217,5 +217,5 @@ async def test_a_service_that_goes_while_it_is_watched() -> None:
         app.main.go(Location("rollout", (SERVICE,)))
         await pilot.pause()
         after = staged(replace(rollouts.midway(), services={}, tasks={}))
-        cluster_of(app).change(after, everything(rollouts.midway()))
+        cluster_of(app).change(after, all_changed(rollouts.midway()))
         assert "The service was removed." in await shown(app, pilot, "was removed")

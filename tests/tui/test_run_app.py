@@ -19,12 +19,12 @@ from tui.app import DnetApp
 
 @dataclass
 class Sender:
-    """Stands for what sends: keeps what it was asked, and for which nodes."""
+    """A fake change flow that records each request and its node."""
 
-    asked: list[tuple[Request, str]] = field(default_factory=list)
+    requests: list[tuple[Request, str]] = field(default_factory=list)
 
     def request(self, request: Request, targets: Any, *, node: str, **_: Any) -> None:
-        self.asked.append((request, node))
+        self.requests.append((request, node))
 
     def with_goals(self, interest: Any) -> Any:
         return interest
@@ -48,14 +48,14 @@ async def test_a_container_is_run_in_few_keys() -> None:
         await pilot.press("n")
         await until(pilot, shows(app, "Image*"))
         await pilot.press(*"nginx", "tab", *"w1", "tab", *"shop", "ctrl+s")
-        # THEN it is asked for on that node, in the background
-        await until(pilot, lambda: bool(changes.asked))
-        request, node = changes.asked[0]
+        # THEN it is requested on that node, in the background
+        await until(pilot, lambda: bool(changes.requests))
+        request, node = changes.requests[0]
         assert render(request) == "docker -H ssh://w1 run --detach --name shop nginx"
         assert node == "w1"
 
 
-async def test_a_pasted_line_fills_it_in_and_the_column_tells_what_comes_of_it() -> None:
+async def test_pasted_command_fills_the_form_and_previews_the_result() -> None:
     # GIVEN the form on a large terminal
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
@@ -64,15 +64,15 @@ async def test_a_pasted_line_fills_it_in_and_the_column_tells_what_comes_of_it()
         await until(pilot, shows(app, "Image*"))
         # WHEN a line for another node is pasted
         app.main.on_paste(events.Paste("docker -H ssh://w1 run -it --network lonely -p 8099:80 busybox sh"))
-        # THEN node, network and address are told, and that it is nobody's to look after
-        await until(pilot, shows(app, "The swarm does not look after it"))
+        # THEN node, network and address are shown, and that the swarm does not manage it
+        await until(pilot, shows(app, "Not managed by the swarm"))
         text = screen_text(app)
         assert "on lonely" in text
         assert ":8099" in text
         assert "If w1 goes down" in text
-        # WHEN the node is one that cannot be asked
+        # WHEN the node is unavailable
         app.main.on_paste(events.Paste("docker -H ssh://w2 run busybox"))
         # THEN the form says so, and sends nothing
-        await until(pilot, shows(app, "w2 cannot be asked"))
+        await until(pilot, shows(app, "w2 is unavailable"))
         await pilot.press("ctrl+s")
-        assert not changes.asked
+        assert not changes.requests

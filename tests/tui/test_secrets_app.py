@@ -1,4 +1,4 @@
-"""Pages that show an object or a file as it is hide its secrets too, on the simulated engine."""
+"""Pages that show raw objects or files hide secrets too, on the simulated engine."""
 
 from __future__ import annotations
 
@@ -37,7 +37,9 @@ async def test_yaml_and_json_have_their_secrets_only_on_request() -> None:
 
 async def test_the_lines_around_an_error_in_a_file_have_no_secrets() -> None:
     async with stage() as s:
-        place = FilePosition("a.yaml", 1, 0, ("    imge: db", "      - DB_PASSWORD=my hunter2", "      DB_PW: hunter2"))
-        s.app.main.dialog.open(FileErrorDialog(s.app.main, FlagError("imge is not allowed"), place, lambda: None))
+        position = FilePosition(
+            "a.yaml", 1, 0, ("    imge: db", "      - DB_PASSWORD=my hunter2", "      DB_PW: hunter2")
+        )
+        s.app.main.dialog.open(FileErrorDialog(s.app.main, FlagError("imge is not allowed"), position, lambda: None))
         await s.see("DB_PW: ***")
         assert "hunter2" not in screen_text(s.app)

@@ -1,4 +1,4 @@
-"""Stacks on the screen: deployed from a pasted file, redeployed after an error in it was mended."""
+"""Stacks in the app: deployed from a pasted file, and redeployed after an error in it was fixed."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.tui.test_changing_app import stage
 pytestmark = pytest.mark.skipif(shutil.which("docker") is None, reason="needs the docker CLI")
 
 
-async def test_a_pasted_file_is_deployed_mended_and_deployed_again() -> None:
+async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
     async with stage("stacks") as s:
         # WHEN a compose file is pasted, as terminals send it
         s.app.main.on_paste(events.Paste("services:\r  web:\r    image: nginx:1\r"))
@@ -31,10 +31,10 @@ async def test_a_pasted_file_is_deployed_mended_and_deployed_again() -> None:
         # WHEN the stack is deployed once more, from the same file
         await s.until(lambda: "neu" in s.app.main.cluster.snapshot.stacks, "the stack")
         await s.pilot.press("g", "g", "down", "E")
-        # THEN the error stands under its line, with what would be right
+        # THEN the error is shown under its line, with what would be right
         await s.see("did you mean image?")
         await s.see("3      imagee: nginx:2")
-        # WHEN it is mended and read again, THEN the plan has what changes
+        # WHEN it is fixed and read again, THEN the plan has what changes
         path.write_text("services:\n  web:\n    image: nginx:2\n")
         await s.pilot.press("r")
         await s.see("nginx:1 → 2")
@@ -51,6 +51,6 @@ async def test_a_repeated_deploy_of_a_failing_stack_fails_again(tmp_path: Path) 
         await s.see("+ neu_web")
         await s.pilot.press("tab", "enter")
         await s.see("neu deployed")
-        # WHEN it is deployed again, with nothing to write, THEN it is judged all the same
+        # WHEN it is deployed again without changes, THEN its tasks are still checked
         await s.line(f"docker stack deploy -c {path} neu")
-        await s.see("No task of neu_web runs")
+        await s.see("No task of neu_web is running")

@@ -1,4 +1,4 @@
-"""Each state says what is wrong, shows the evidence and names the key; row 0 tells it at any width."""
+"""Each connection state explains the problem, shows the evidence and names a key; the header shows it at any width."""
 
 from __future__ import annotations
 
@@ -49,11 +49,11 @@ def worker() -> Snapshot:
     return replace(base, engine=msgspec.structs.replace(base.engine, swarm=membership))
 
 
-def text(found: Header) -> str:
-    return "".join(plain(piece.row) for piece in (*found.left, *found.right))
+def text(parts: Header) -> str:
+    return "".join(plain(piece.row) for piece in (*parts.left, *parts.right))
 
 
-def row_0(snapshot: Snapshot, width: int = 160, **fields: Any) -> str:
+def header_text(snapshot: Snapshot, width: int = 160, **fields: Any) -> str:
     tally = Tally()
     return text(header(at(snapshot), session(**fields), tally.count(snapshot, NOW), width))
 
@@ -62,23 +62,23 @@ def row_0(snapshot: Snapshot, width: int = 160, **fields: Any) -> str:
 
 
 @pytest.mark.parametrize("width", [80, 120, 160])
-def test_what_a_living_engine_does_not_answer_is_said(width: int) -> None:
-    # GIVEN an engine that answers, but not all that it is asked
+def test_partly_failing_engine_is_shown_in_the_header(width: int) -> None:
+    # GIVEN an engine that responds, but fails some requests
     snapshot = linked(LinkState.LIVE, problem="The engine does not list its services: it broke.")
-    # THEN row 0 does not claim that all is live, and says what is not
-    assert "▲ live in part" in row_0(snapshot, width)
-    assert "▲ the engine does not list its services: it broke" in row_0(snapshot, width)
+    # THEN the header does not claim that all is live, and says what is not
+    assert "▲ partly live" in header_text(snapshot, width)
+    assert "▲ the engine does not list its services: it broke" in header_text(snapshot, width)
 
 
-def test_a_link_that_never_answered_stays_unreachable_while_it_is_tried_again() -> None:
-    # GIVEN an engine that was never reached and is being asked again
+def test_link_stays_unreachable_while_it_is_retried() -> None:
+    # GIVEN an engine that was never reached and is being retried
     snapshot = replace(EMPTY, link=Link(endpoint=SOCKET, state=LinkState.CONNECTING, problem="There is no socket x."))
     # THEN the reason stays on screen
     assert state_of(snapshot) is ScreenState.UNREACHABLE
     assert state_of(replace(EMPTY, link=Link(endpoint=SOCKET))) is ScreenState.CONNECTING
 
 
-def test_denied_says_what_is_there_and_how_to_get_in() -> None:
+def test_permission_denied_shows_the_cause_and_the_fix() -> None:
     # GIVEN a socket that this user may not open
     snapshot = linked(
         LinkState.DENIED,
@@ -88,16 +88,16 @@ def test_denied_says_what_is_there_and_how_to_get_in() -> None:
     # WHEN it is shown
     screen = states.whole_screen(at(snapshot), session(), 120)
     assert screen is not None
-    # THEN the first way out is the line to type, and the last the demo
+    # THEN the first suggestion is the command to run, and the last is the demo
     assert screen.title == "No access to the engine"
     assert screen.copies[0] == "sudo usermod -aG docker deploy"
     assert screen.copies[-1] == "dnet-tui --demo"
     shown = joined(screen.lines)
     assert "it belongs to root, group docker" in shown
-    assert "Being in group docker means being root on this machine." in shown
+    assert "The docker group grants root privileges on this machine." in shown
 
 
-def test_unreachable_says_why_and_when_the_next_try_is() -> None:
+def test_unreachable_shows_the_reason_and_the_next_retry() -> None:
     # GIVEN no socket at all
     snapshot = linked(
         LinkState.UNREACHABLE,
@@ -106,13 +106,13 @@ def test_unreachable_says_why_and_when_the_next_try_is() -> None:
         attempt=4,
         next_try=NOW + 7,
     )
-    # WHEN it is shown, THEN the sentence, the line that helps and the next try are there
+    # WHEN it is shown, THEN the message, the line that helps and the next try are there
     screen = states.whole_screen(at(snapshot), session(), 100)
     assert screen is not None
     shown = joined(screen.lines)
     assert "There is no socket /x." in shown
     assert screen.copies[0] == "systemctl start docker"
-    assert "Asked 4 times; next try in 7 s." in shown
+    assert "Tried 4 times; retry in 7 s." in shown
 
 
 @pytest.mark.parametrize("width", [20, 40, 60, 80, 120, 200])
@@ -120,15 +120,15 @@ def test_unreachable_says_why_and_when_the_next_try_is() -> None:
 def test_states_fit_their_width(width: int, state: LinkState) -> None:
     # GIVEN a long reason
     snapshot = linked(state, problem="word " * 40, hint="hint " * 30)
-    # WHEN it is shown, THEN what is said is wrapped, not cut
+    # WHEN it is shown, THEN the text is wrapped, not truncated
     screen = states.whole_screen(at(snapshot), session(), width)
     assert screen is not None
     assert joined(screen.lines).count("word") == 40
 
 
 @pytest.mark.parametrize("state", [LinkState.LIVE, LinkState.STALE])
-def test_what_is_known_is_shown(state: LinkState) -> None:
-    # GIVEN an engine that has answered
+def test_live_and_stale_states_do_not_replace_the_pages(state: LinkState) -> None:
+    # GIVEN an engine that has responded
     # THEN nothing takes the place of the pages
     assert states.whole_screen(at(linked(state)), session(), 100) is None
 
@@ -136,18 +136,18 @@ def test_what_is_known_is_shown(state: LinkState) -> None:
 # The swarm
 
 
-def test_a_worker_says_what_it_knows_and_where_the_managers_are() -> None:
+def test_worker_notice_points_to_the_managers() -> None:
     # WHEN a view of the swarm is opened on a worker
     shown = joined(states.notice(at(worker()), "services", 100))
     # THEN it says why it is empty and where to go on
-    assert "This node is a worker: it knows its own containers, not the services." in shown
+    assert "This node is a worker: it can list its own containers, but not services." in shown
     assert "10.20.0.11, 10.20.0.12" in shown
     assert "dnet-tui -H ssh://USER@10.20.0.11" in shown
     # AND what a worker does know is shown
     assert states.notice(at(worker()), "containers", 100) == ()
 
 
-def test_an_engine_without_a_swarm_says_so() -> None:
+def test_engine_without_a_swarm_suggests_swarm_init() -> None:
     # GIVEN a plain engine
     base = live()
     assert base.engine is not None
@@ -158,7 +158,7 @@ def test_an_engine_without_a_swarm_says_so() -> None:
     assert "docker swarm init" in shown
 
 
-def test_without_a_leader_the_verdict_names_the_managers() -> None:
+def test_no_leader_notice_names_the_managers() -> None:
     # GIVEN two managers of which the other is gone, and nothing listed yet
     base = live()
     other = msgspec.structs.replace(
@@ -176,9 +176,9 @@ def test_without_a_leader_the_verdict_names_the_managers() -> None:
     shown = joined(states.notice(at(snapshot), "services", 120))
     # THEN the verdict says what is needed and what is still true
     assert "no quorum" in shown
-    assert "manager-1, here" in shown
+    assert "manager-1, local" in shown
     assert "start worker-1" in shown
-    assert "still true" in shown
+    assert "still works" in shown
 
 
 def test_lists_read_before_the_leader_was_lost_stay_with_their_time() -> None:
@@ -191,18 +191,18 @@ def test_lists_read_before_the_leader_was_lost_stay_with_their_time() -> None:
     assert not states.leaderless(snapshot, "containers")
 
 
-# Row 0
+# The header
 
 
-def test_row_0_counts_what_is_wrong() -> None:
+def test_header_counts_faults() -> None:
     # WHEN two of three replicas run and a node is down
-    shown = row_0(live())
-    # THEN it is said in words, and in signs where there is less room
+    shown = header_text(live())
+    # THEN it is spelled out, or shown as symbols where there is less room
     assert "on manager-1 ★" in shown
     assert "nodes 2 ✗ 1 down" in shown
     assert "services 2" in shown
     assert shown.rstrip().endswith("● live")
-    assert "nodes 2 ✗1" in row_0(live(), 80)
+    assert "nodes 2 ✗1" in header_text(live(), 80)
 
 
 @pytest.mark.parametrize(
@@ -212,67 +212,67 @@ def test_row_0_counts_what_is_wrong() -> None:
         ({"mark": "staging"}, " STAGING "),
         ({"demo": True}, " DEMO "),
         ({"readonly": True}, " READ-ONLY "),
-        ({"readonly": "Changes are refused because of x."}, " CONFIG IS WRONG   READ-ONLY "),
+        ({"readonly": "Changes are refused because of x."}, " INVALID CONFIG   READ-ONLY "),
     ],
 )
-def test_chips_are_lit_in_every_state(fields: dict[str, Any], chip: str) -> None:
+def test_chips_are_shown_in_every_state(fields: dict[str, Any], chip: str) -> None:
     # WHEN the context is marked, THEN the chip is there, whatever the link does
     for state in LinkState:
-        assert chip in row_0(linked(state, problem="Gone."), **fields)
+        assert chip in header_text(linked(state, problem="Gone."), **fields)
 
 
 def test_production_tints_the_whole_row() -> None:
-    # WHEN the context is production, THEN row 0 has its tint
+    # WHEN the context is production, THEN the header has its tint
     counts = Tally().count(live(), NOW)
     assert header(at(live()), session(mark="production"), counts, 80).base == "on_prodbar"
     assert header(at(live()), session(), counts, 80).base == "on_surf"
 
 
-def test_a_stale_row_0_says_since_when_why_and_when_it_is_tried_again() -> None:
+def test_stale_header_shows_duration_reason_and_retry() -> None:
     # GIVEN an engine that went away 14 s ago
     gone = linked(
         LinkState.STALE, since=NOW - 14, problem="There is no socket /x.", attempt=5, next_try=NOW + 3, fresh=NOW - 14
     )
-    shown = row_0(gone)
-    # THEN all of it is in row 0
-    assert "✗ engine gone for 14 s; there is no socket /x; next try in 3 s, the 5th" in shown
+    shown = header_text(gone)
+    # THEN all of it is in the header
+    assert "✗ engine lost for 14 s; there is no socket /x; retry in 3 s, 5th attempt" in shown
     assert "▲ stale 14 s" in shown
 
 
-def test_the_tally_judges_only_what_changed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tally_evaluates_only_changed_services(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN counts of a snapshot
-    judged: list[str] = []
+    evaluated: list[str] = []
 
     def counting(service: Any, *rest: Any, **more: Any) -> Any:
-        judged.append(service.id)
+        evaluated.append(service.id)
         return service_health(service, *rest, **more)
 
     monkeypatch.setattr("backends.state.evaluation.service_health", counting)
     tally, base = Tally(), live()
     tally.count(base, NOW)
-    judged.clear()
+    evaluated.clear()
     # WHEN one service changed
     changed = msgspec.structs.replace(base.services["svc-db"], image="mysql:8")
     tally.count(replace(base, services=MappingProxyType({**base.services, "svc-db": changed})), NOW + 1)
-    # THEN only that one was judged again
-    assert judged == ["svc-db"]
+    # THEN only that one was evaluated again
+    assert evaluated == ["svc-db"]
 
 
-def test_the_reason_of_the_demo_is_one_sentence() -> None:
-    # WHEN no engine answered
+def test_demo_reason_is_one_line() -> None:
+    # WHEN no engine responded
     reason = states.no_engine(SOCKET, "There is no socket /var/run/docker.sock.")
     # THEN the toast says where, why and what this is
-    assert reason == f"No engine answered at {SOCKET}: there is no socket /var/run/docker.sock."
+    assert reason == f"No engine responded at {SOCKET}: there is no socket /var/run/docker.sock."
     assert "nothing here is real" in states.demo_reason(session(demo=True, reason=reason))
     assert states.demo_reason(session(demo=True)) == ""
-    assert states.no_engine("tcp://x", "TLS failed") == "No engine answered at tcp://x: TLS failed."
+    assert states.no_engine("tcp://x", "TLS failed") == "No engine responded at tcp://x: TLS failed."
 
 
-def test_what_is_not_tried_again_by_itself_says_how_it_is() -> None:
-    found = states.whole_screen(
+def test_state_without_automatic_retry_names_the_retry_key() -> None:
+    screen = states.whole_screen(
         at(linked(LinkState.UNREACHABLE, attempt=1, problem="No such context.")), session(), 120
     )
-    assert found is not None
-    said = " ".join(plain(row) for row in found.lines)
-    assert "ctrl+r tries again" in said
-    assert "next try" not in said
+    assert screen is not None
+    shown = " ".join(plain(row) for row in screen.lines)
+    assert "ctrl+r to retry" in shown
+    assert "retry in" not in shown

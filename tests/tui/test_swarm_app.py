@@ -43,9 +43,9 @@ async def stage(
         )
         app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=size) as pilot:
-            made = Stage(app, pilot, server)
-            await made.see("box" if scene == "plain" else "worker-1")
-            yield made
+            s = Stage(app, pilot, server)
+            await s.see("box" if scene == "plain" else "worker-1")
+            yield s
 
 
 async def typed(s: Stage, text: str) -> None:
@@ -57,12 +57,12 @@ def names(s: Stage) -> set[str]:
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
-async def test_a_plain_engine_says_so_and_starts_a_swarm_with_two_keys(size: tuple[int, int]) -> None:
+async def test_standalone_engine_starts_a_swarm_with_two_keys(size: tuple[int, int]) -> None:
     async with stage("plain", size=size) as s:
         # GIVEN the nodes of an engine without a swarm
         await s.see("box is not part of a swarm: it has no nodes.")
         await s.see("^n start a swarm")
-        # WHEN the form is opened THEN the address that leads out stands there
+        # WHEN the form is opened THEN the address of the default route is filled in
         await s.pilot.press("ctrl+n")
         await s.see("docker swarm init --advertise-addr 10.20.0.11")
         # WHEN it is sent THEN this node is the leader
@@ -97,17 +97,17 @@ async def test_stacks_are_compose_projects_until_there_is_a_swarm() -> None:
         await s.see("Compose projects")
 
 
-async def test_a_pool_that_holds_the_machines_own_network_is_told_with_a_free_one() -> None:
+async def test_overlapping_address_pool_warns_and_suggests_a_free_one() -> None:
     async with stage("plain", size=(160, 48)) as s:
         await s.pilot.press("ctrl+n")
-        # THEN the default pool is doubted: the machine is in it
+        # THEN there is a warning: the default pool contains the machine's network
         await s.see("overlaps 10.20.0.0/16")
         await s.see("Free: 10.0.0.0/12")
-        # WHEN the offer is taken at that field
+        # WHEN the suggestion is taken at that field
         for _ in range(4):
             await s.pilot.press("tab")
         await s.pilot.press("ctrl+o")
-        # THEN nothing is doubted any more
+        # THEN the warning is gone
         await s.see("--default-addr-pool 10.0.0.0/12")
         await s.gone("overlaps 10.20.0.0/16")
 
@@ -136,18 +136,18 @@ async def test_a_machine_is_joined_with_its_name_and_one_key() -> None:
         await s.see("worker-6")
 
 
-async def test_hosts_of_ssh_config_are_completed_and_what_is_no_machine_says_so() -> None:
+async def test_ssh_config_hosts_are_completed_and_invalid_hosts_rejected() -> None:
     async with stage() as s:
         await s.pilot.press("n")
-        await s.see("tab takes")
+        await s.see("tab completes")
         await typed(s, "worker-7")
         await s.pilot.press("ctrl+a", *"root", "at", "ctrl+e", "backspace", "tab")
         await s.see("root@worker-6")
         await s.pilot.press("ctrl+u", "exclamation_mark", "enter")
-        await s.see("is no machine")
+        await s.see("is not a valid host")
 
 
-async def test_what_is_to_be_mended_asks_before_it_joins_all_the_same() -> None:
+async def test_join_with_failed_checks_requires_confirmation() -> None:
     async with stage() as s:
         await s.line("join 10.20.1.28")
         await s.see("to fix, in this order")
@@ -157,9 +157,9 @@ async def test_what_is_to_be_mended_asks_before_it_joins_all_the_same() -> None:
         await s.pilot.press("enter")
         await s.gone("Join worker-3 anyway?")
         assert sum(n["Description"]["Hostname"] == "worker-3" for n in s.server.world.nodes.values()) == 1
-        # WHEN the role is turned THEN the even number is told
+        # WHEN the role is switched THEN it warns about an even number of managers
         await s.pilot.press("r")
-        await s.see("4 managers survive the loss of 1")
+        await s.see("4 managers can lose 1")
 
 
 async def test_a_readonly_session_opens_no_form_and_joins_nothing() -> None:
@@ -171,7 +171,7 @@ async def test_a_readonly_session_opens_no_form_and_joins_nothing() -> None:
         assert len(names(s)) == 8
 
 
-async def test_tokens_are_shown_one_at_a_time_hidden_again_and_copied_without_showing() -> None:
+async def test_tokens_are_revealed_singly_and_copied_while_hidden() -> None:
     async with stage() as s:
         assert s.server.world.cluster is not None
         tokens = s.server.world.cluster["JoinTokens"]
@@ -180,7 +180,7 @@ async def test_tokens_are_shown_one_at_a_time_hidden_again_and_copied_without_sh
         await s.line("tokens")
         await s.see("To join as a worker")
         assert tokens["Worker"] not in screen_text(s.app)
-        # WHEN one is asked for THEN it alone is there
+        # WHEN one is requested THEN it alone is there
         await s.pilot.press("w")
         await s.see(tokens["Worker"])
         await s.pilot.press("m")
@@ -205,7 +205,7 @@ async def test_tokens_are_shown_one_at_a_time_hidden_again_and_copied_without_sh
         assert page.secrets.value == ""
 
 
-async def test_a_rotation_is_a_plan_with_cancel_first() -> None:
+async def test_token_rotation_shows_a_plan_with_cancel_focused() -> None:
     async with stage() as s:
         assert s.server.world.cluster is not None
         before = dict(s.server.world.cluster["JoinTokens"])
@@ -213,7 +213,7 @@ async def test_a_rotation_is_a_plan_with_cancel_first() -> None:
         await s.see("To join as a worker")
         await s.pilot.press("R")
         await s.see("Rotate the manager token")
-        await s.see("nothing has been done yet")
+        await s.see("not applied yet")
         await s.pilot.press("enter")
         await s.see("cancelled, nothing was sent")
         assert s.server.world.cluster["JoinTokens"] == before
@@ -240,7 +240,7 @@ async def test_settings_send_only_what_differs() -> None:
         assert spec["EncryptionConfig"] == {"AutoLockManagers": True}
 
 
-async def test_labels_of_a_node_say_who_leaves_it() -> None:
+async def test_editing_node_labels_shows_which_tasks_move() -> None:
     async with stage(size=(160, 48)) as s:
         await s.line("nodes worker-1")
         await s.see("▌ worker-1")
@@ -249,16 +249,16 @@ async def test_labels_of_a_node_say_who_leaves_it() -> None:
         await s.pilot.press("ctrl+u", *"disk")
         await s.pilot.press("equals_sign", *"ssd")
         await s.see("--label-add disk=ssd")
-        await s.see("leave it")
+        await s.see("3 services must move")
         assert "--label-rm tier" in screen_text(s.app)
 
 
-async def test_a_locked_manager_asks_for_its_key_and_keeps_it_nowhere() -> None:
+async def test_locked_manager_prompts_for_its_key_and_never_stores_it() -> None:
     async with stage() as s:
         # GIVEN a manager that was restarted with autolock on
         s.server.api.host.info["Swarm"] = {"LocalNodeState": "locked", "ControlAvailable": False, "NodeID": ""}
         s.app.session.cluster.refresh()
-        await s.see("The swarm state of this manager is locked.")
+        await s.see("The swarm is locked on this manager.")
         # WHEN the key is typed
         await s.pilot.press("ctrl+n")
         await s.see("manager-1 is a locked manager.")
@@ -267,7 +267,7 @@ async def test_a_locked_manager_asks_for_its_key_and_keeps_it_nowhere() -> None:
         await s.pilot.press("ctrl+v")
         await s.see("SWMKEY-1-x")
         await s.pilot.press("enter")
-        # THEN the wrong one is refused in words, and is in no journal
+        # THEN a wrong key is rejected with a message, and is not in the journal
         await s.see("That is not the unlock key.")
         assert all("SWMKEY" not in msgspec.json.encode(e.line + e.detail).decode() for e in _entries(s))
         # WHEN it is the right one THEN it is a manager again
@@ -281,14 +281,14 @@ def _entries(s: Stage) -> Any:
     return s.app.main.change_flow.changer.journal.tail()
 
 
-async def test_the_last_manager_leaves_only_where_that_is_typed() -> None:
+async def test_last_manager_leaves_only_after_typed_confirmation() -> None:
     async with stage("plain", size=(120, 40)) as s:
         await s.pilot.press("ctrl+n")
         await s.see("docker swarm init")
         await s.pilot.press("ctrl+s")
         await s.see("leader")
         await s.line("leave")
-        await s.see("refused as it stands")
+        await s.see("refused unless overridden")
         await s.see("This is the last manager")
         # WHEN the word is typed THEN the button opens
         await s.pilot.press(*"leave", "tab", "tab", "enter")
@@ -296,49 +296,49 @@ async def test_the_last_manager_leaves_only_where_that_is_typed() -> None:
         assert s.server.world.cluster is None
 
 
-async def test_a_question_about_the_machine_that_was_typed_opens_at_once_and_others_wait() -> None:
+async def test_join_page_expects_prompts_only_for_its_own_hosts() -> None:
     async with stage() as s:
         await s.line("join nowhere.example")
         await s.see("nowhere.example")
         page = s.app.main.page
         assert isinstance(page, JoinPage)
-        # GIVEN a machine that is being asked, by the name of its login
+        # GIVEN a machine that is being checked
         board = page.queue
         assert board is not None
         row = board.rows[0]
         board._rows[row.id] = replace(row, checking=True)
-        # THEN what is asked of a person about it is caused here, and nothing else is
+        # THEN the page expects SSH prompts for that machine only
         assert page.expects_question(Question(kind=QuestionKind.HOST_KEY, what="root@nowhere.example"))
         assert not page.expects_question(Question(kind=QuestionKind.HOST_KEY, what="root@10.20.1.21"))
 
 
-async def test_a_join_without_a_result_stays_in_row_0_until_it_is_ended() -> None:
+async def test_pending_join_stays_in_the_header_until_aborted() -> None:
     async with stage(size=(80, 24)) as s:
         await s.pilot.press("n")
         await typed(s, "slow")
         await s.pilot.press("ctrl+s")
-        await s.see("may still join later by itself")
-        # WHEN the page is left THEN it is still told
+        await s.see("The node may still join")
+        # WHEN the page is left THEN the header still shows it
         await s.pilot.press("escape", "1")
         await s.see("join pending  :join")
-        # WHEN the attempt is ended THEN it is told no more
+        # WHEN the join is aborted THEN it disappears from the header
         await s.line("join")
-        await s.see("cancels the join")
+        await s.see("cancel the join")
         await s.pilot.press("1")
-        await s.see("it is a plain engine.")
+        await s.see("the engine is standalone.")
         await s.gone("join pending")
 
 
-async def test_a_node_that_is_up_is_asked_how_it_is_to_go_and_one_that_is_down_is_planned() -> None:
+async def test_removing_a_node_depends_on_its_state_and_role() -> None:
     async with stage() as s:
         # GIVEN a worker that is up
         await s.line("nodes worker-1")
         await s.see("▌ worker-1")
         await s.pilot.press("ctrl+d")
-        # THEN each way says what it does; without SSH it cannot be told to leave
-        await s.see("worker-1 is still up: how should it leave?")
-        await s.see("Remove it by force")
-        assert "Let it leave" not in screen_text(s.app)
+        # THEN each option is explained; without SSH, leaving the swarm is not offered
+        await s.see("worker-1 is still up: how should it be removed?")
+        await s.see("Force-remove it")
+        assert "Leave the swarm, then" not in screen_text(s.app)
         await s.pilot.press("down")
         await s.see("docker node rm --force worker-1")
         await s.pilot.press("enter")

@@ -1,4 +1,4 @@
-"""Lists on the screen, line by line."""
+"""The table layout, line by line."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from backends.model import Changes
-from tests.unit.tables.table_sample import PLACE, Thing, World, by_group, errors, key, names
+from tests.unit.tables.table_sample import LOCATION, Thing, World, by_group, errors, key, names
 from tui.text.span import Line, plain
 from tui.widgets.row_lines import RowLines
 from tui.widgets.rows import head_line, place_columns
@@ -20,15 +20,15 @@ from tui.widgets.table_layout import TableLayout, TableLook
 
 
 def listing_of(world: World, width: int = 60, height: int = 10, **fields: Any) -> TableLayout:
-    listing = TableLayout(world.spec(**fields), PLACE)
+    listing = TableLayout(world.spec(**fields), LOCATION)
     listing.resize(width, height, False)
-    listing.changed(listing.model.set(world.moment()), (None, 0))
+    listing.changed(listing.model.set(world.render_context()), (None, 0))
     return listing
 
 
 def update(listing: TableLayout, world: World, changes: Changes) -> None:
     anchor = listing.anchor()
-    listing.changed(listing.model.update(world.moment(), changes), anchor)
+    listing.changed(listing.model.update(world.render_context(), changes), anchor)
 
 
 def text(listing: TableLayout, view: TableLook | None = None, clock: float = 0.0) -> list[str]:
@@ -41,18 +41,18 @@ def go(listing: TableLayout, id: str) -> None:
     listing.reveal()
 
 
-def test_a_list_has_a_head_and_its_rows() -> None:
+def test_list_has_a_header_and_rows() -> None:
     world = World(Thing("1", "web", cpu=12), Thing("2", "a-very-long-name-indeed", state="failing"))
     assert text(listing_of(world, 41, 5)) == [
-        "  NAME          STATE         CPU   AGE",
-        "▌ a-very…ndeed  ✗ failing     0 %    1m",
-        "  web           ● healthy    12 %    1m",
+        "  NAME           STATE        CPU   AGE",
+        "▌ a-very…indeed  ✗ failing    0 %    1m",
+        "  web            ● healthy   12 %    1m",
         "",
         "",
     ]
 
 
-def test_only_what_is_on_the_screen_is_rendered() -> None:
+def test_only_visible_rows_are_rendered() -> None:
     # GIVEN ten thousand rows WHEN the first screen is drawn THEN as many were rendered as fit
     world = World(*names(10_000))
     listing = listing_of(world, 60, 20)
@@ -66,7 +66,7 @@ def test_only_what_is_on_the_screen_is_rendered() -> None:
     assert listing.rendered == 20
 
 
-def test_a_narrow_list_opens_the_row_under_the_cursor() -> None:
+def test_narrow_list_expands_the_row_under_the_cursor() -> None:
     # GIVEN rows of which each has an error, in a list that opens one at a time
     world = World(Thing("1", "api", error="first"), Thing("2", "db", error="second"), Thing("3", "web", error="third"))
     listing = listing_of(world, 60, 8, under=errors, expanded=errors)
@@ -82,7 +82,7 @@ def test_a_narrow_list_opens_the_row_under_the_cursor() -> None:
     assert "third" in shown
 
 
-def test_an_error_stands_below_its_row_in_full() -> None:
+def test_error_is_shown_in_full_below_its_row() -> None:
     world = World(
         Thing("1", "web", state="failed", error="no such image: shop/worker:1.10, pulled as nobody"), Thing("2", "x")
     )
@@ -122,7 +122,7 @@ def test_groups_have_headings_with_a_remark() -> None:
     assert line[1:] == (("Past tasks", "muted bold"), ("  ", ""), ("newest first", "faint"))
 
 
-def test_a_changed_cell_is_loud_for_a_second() -> None:
+def test_changed_cell_is_highlighted_for_a_second() -> None:
     world = World(Thing("1", "a", cpu=3), Thing("2", "b"))
     listing = listing_of(world)
     listing.screen(TableLook(), 10.0)
@@ -130,17 +130,17 @@ def test_a_changed_cell_is_loud_for_a_second() -> None:
     world.now += 7
     update(listing, world, world.change("1", cpu=4.0))
 
-    def loud(clock: float) -> set[str]:
+    def highlighted(clock: float) -> set[str]:
         return {t.strip() for line, _ in listing.screen(TableLook(), clock) for t, s in line if "bold" in s.split()}
 
     # THEN the load is bold and the age is not, until a second is over
-    assert loud(20.0) == {"4 %"}
+    assert highlighted(20.0) == {"4 %"}
     assert listing.expire_highlights(20.5) == 21.0
-    assert loud(21.5) == set()
+    assert highlighted(21.5) == set()
     assert listing.expire_highlights(21.5) is None
 
 
-def test_time_changes_only_rows_whose_ages_go_on() -> None:
+def test_tick_renders_only_rows_whose_age_changes() -> None:
     # GIVEN a row of seconds and one of days
     world = World(Thing("1", "new", born=world_now() - 3), Thing("2", "old", born=world_now() - 86400 * 3))
     listing = listing_of(world)
@@ -157,7 +157,7 @@ def world_now() -> float:
     return World().now
 
 
-def test_the_cursors_row_stays_on_its_line_when_rows_come_above() -> None:
+def test_cursor_row_keeps_its_line_when_rows_above_change() -> None:
     world = World(*names(100))
     listing = listing_of(world)
     go(listing, "id00050")
@@ -176,25 +176,25 @@ def test_an_untouched_list_stays_at_its_start() -> None:
     assert text(listing)[1].split()[0] == "a-first"
 
 
-def test_lines_that_are_pinned_never_scroll_away() -> None:
-    foot: list[Line] = [(("✗", "err"), (" worker-4 not asked, host key changed", ""))]
+def test_pinned_lines_never_scroll_away() -> None:
+    foot: list[Line] = [(("✗", "err"), (" worker-4 unreachable, host key changed", ""))]
     world = World(*names(50))
-    listing = listing_of(world, 60, 8, footer=lambda moment, place, cells: foot)
+    listing = listing_of(world, 60, 8, footer=lambda ctx, location, cells: foot)
     go(listing, "id00049")
     rows = text(listing)
-    assert rows[-1] == "  ✗ worker-4 not asked, host key changed"
+    assert rows[-1] == "  ✗ worker-4 unreachable, host key changed"
     assert rows[-2].startswith("▌ thing00049")
 
 
-def test_pinned_lines_for_which_there_is_no_place_are_counted() -> None:
+def test_pinned_lines_that_do_not_fit_are_counted() -> None:
     # GIVEN more pinned lines than a third of the list WHEN it is drawn
-    foot: list[Line] = [((f"worker-{i} not asked", ""),) for i in range(5)]
-    rows = text(listing_of(World(*names(50)), 60, 9, footer=lambda moment, place, cells: foot))
-    # THEN what is left out is said
-    assert [row.strip() for row in rows[-3:]] == ["worker-0 not asked", "worker-1 not asked", "and 3 more"]
+    foot: list[Line] = [((f"worker-{i} unreachable", ""),) for i in range(5)]
+    rows = text(listing_of(World(*names(50)), 60, 9, footer=lambda ctx, location, cells: foot))
+    # THEN the omitted lines are counted
+    assert [row.strip() for row in rows[-3:]] == ["worker-0 unreachable", "worker-1 unreachable", "and 3 more"]
 
 
-def test_an_empty_list_says_what_would_help() -> None:
+def test_empty_list_shows_a_hint() -> None:
     listing = listing_of(World())
     rows = [row.strip() for row in text(listing)]
     assert rows[0] == ""
@@ -203,19 +203,19 @@ def test_an_empty_list_says_what_would_help() -> None:
 
 def test_a_filter_says_how_many_it_hides() -> None:
     listing = listing_of(World(*names(14)))
-    listing.changed(listing.model.set(World(*names(14)).moment()), (None, 0))
-    listing.model.filter_by(lambda thing, moment: False)
+    listing.changed(listing.model.set(World(*names(14)).render_context()), (None, 0))
+    listing.model.filter_by(lambda thing, ctx: False)
     rows = [row.strip() for row in text(listing, TableLook(filter_text="webb"))]
     assert [row for row in rows if row] == ["Nothing matches /webb.", "14 are hidden; esc clears the filter."]
 
 
-def test_faults_only_says_that_all_is_well() -> None:
+def test_faults_only_without_faults_shows_a_message() -> None:
     listing = listing_of(World(*names(1)))
     listing.model.faults_only(True)
-    assert [row.strip() for row in text(listing) if row] == ["Nothing is wrong here.", "1 is hidden; f2 shows all."]
+    assert [row.strip() for row in text(listing) if row] == ["No problems found.", "1 is hidden; f2 shows all."]
 
 
-def test_grey_bars_stand_for_rows_that_are_not_there_yet() -> None:
+def test_placeholder_bars_are_shown_while_connecting() -> None:
     listing = listing_of(World())
     screen = listing.screen(TableLook(connecting=True), 0)
     assert plain(screen[0][0]).split() == ["NAME", "STATE", "CPU", "AGE"]
@@ -244,7 +244,7 @@ def test_a_notice_takes_the_place_of_rows() -> None:
         (8, False, "name state"),
     ],
 )
-def test_columns_go_in_their_order_where_there_is_no_room(width: int, wide: bool, shown: str) -> None:
+def test_columns_are_dropped_in_priority_order(width: int, wide: bool, shown: str) -> None:
     slots = place_columns(World().spec(), width, wide)
     assert " ".join(slot.column.id for slot in slots) == shown
 
@@ -254,7 +254,7 @@ def test_spare_room_goes_to_names() -> None:
     assert [slot.width for slot in slots] == [24, 10, 5, 4]
 
 
-def test_the_sorted_column_shows_which_way() -> None:
+def test_sorted_column_shows_the_direction() -> None:
     slots = place_columns(World().spec(), 41, False)
     assert plain(head_line(slots, "cpu", up=False)).rstrip() == "  NAME          STATE         CPU▾  AGE"
     assert plain(head_line(slots, "name", up=True)).rstrip() == "  NAME▴         STATE         CPU   AGE"

@@ -1,4 +1,4 @@
-"""Terminals that misbehave: bytes that are no text, a closed terminal, signals, redirected streams."""
+"""Misbehaving terminals: invalid bytes, a closed terminal, signals, redirected streams."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def shown(data: bytes) -> bool:
 
 
 def until_stopped(terminal: TerminalProgram) -> None:
-    """Waits for the kernel's own word for it."""
+    """Waits until the kernel reports the process as stopped."""
     deadline = time.monotonic() + 60.0
     while Path(f"/proc/{terminal.process.pid}/stat").read_text().rpartition(")")[2].split()[0] != "T":
         assert time.monotonic() < deadline
@@ -36,8 +36,8 @@ def terminal() -> Iterator[TerminalProgram]:
         yield program
 
 
-def test_bytes_that_are_no_text_are_survived(terminal: TerminalProgram) -> None:
-    # WHEN a terminal sends Latin-1, halves of characters, and a place within a window of no pixels
+def test_invalid_input_bytes_do_not_crash(terminal: TerminalProgram) -> None:
+    # WHEN a terminal sends Latin-1, partial characters, and a mouse position in a window of zero pixels
     terminal.send(b"\xe9\xff\xfe\xe6\x97 \x1b[48;36;120;0;0t\x1b[<35;999999999999;1M")
     # THEN keys that come after them do what they always do; those of the same moment are lost
     deadline = time.monotonic() + 60
@@ -50,10 +50,10 @@ def test_bytes_that_are_no_text_are_survived(terminal: TerminalProgram) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_a_signal_ends_it_with_the_terminal_given_back(terminal: TerminalProgram, number: signal.Signals) -> None:
-    # WHEN it is told to end
+def test_signal_exits_and_restores_the_terminal(terminal: TerminalProgram, number: signal.Signals) -> None:
+    # WHEN it gets the signal
     terminal.process.send_signal(number)
-    # THEN it does, says which signal it was, and the terminal is as it was
+    # THEN it exits with 128 + the signal number, and the terminal is restored
     assert terminal.process.wait(60) == 128 + number
     assert terminal.when(lambda data: _LEFT in data)
     after = terminal.since(0)
@@ -61,18 +61,18 @@ def test_a_signal_ends_it_with_the_terminal_given_back(terminal: TerminalProgram
     assert after.rfind(b"\x1b[?1000l") > after.rfind(b"\x1b[?1000h")
 
 
-def test_stopped_and_continued_it_is_there_again(terminal: TerminalProgram) -> None:
-    # WHEN it is stopped from outside, by a signal that it minds
+def test_screen_is_repainted_after_stop_and_continue(terminal: TerminalProgram) -> None:
+    # WHEN it is stopped by a signal that it can handle
     offset = terminal.written
     terminal.process.send_signal(signal.SIGTSTP)
-    # THEN the terminal is given back
+    # THEN the terminal is restored
     assert terminal.when(lambda data: _LEFT in data, offset=offset)
     until_stopped(terminal)
-    # WHEN it is continued, THEN all is painted anew, what has not changed as well
+    # WHEN it is continued, THEN all is repainted, what has not changed as well
     offset = terminal.written
     terminal.process.send_signal(signal.SIGCONT)
     assert terminal.when(lambda data: b"edge_whoami" in visible(data), offset=offset)
-    # WHEN it is stopped by one that cannot be minded, and continued, THEN it goes on with the threads it had
+    # WHEN it is stopped by SIGSTOP and continued, THEN it keeps working with the same threads
     terminal.process.send_signal(signal.SIGSTOP)
     until_stopped(terminal)
     offset = terminal.written
@@ -82,8 +82,8 @@ def test_stopped_and_continued_it_is_there_again(terminal: TerminalProgram) -> N
     assert terminal.when(lambda data: b"worker-1" in visible(data), offset=offset)
 
 
-def test_what_is_typed_while_a_shell_opens_reaches_it_whole(terminal: TerminalProgram) -> None:
-    # GIVEN a container under the cursor, which stays there whatever other nodes tell
+def test_keys_typed_while_a_shell_opens_all_reach_it(terminal: TerminalProgram) -> None:
+    # GIVEN a container under the cursor, filtered so that other nodes cannot move it
     terminal.send(b"6")
     assert terminal.when(lambda data: b"blackbox-exporter" in visible(data))
     terminal.send(b"/")
@@ -106,11 +106,11 @@ def test_the_output_of_a_command_stays_until_a_key(terminal: TerminalProgram) ->
     assert terminal.when(lambda data: b"blackbox-exporter" in visible(data))
     terminal.send(b":exec blackbox-exporter -- ls")
     assert terminal.when(lambda data: "exporter -- ls" in screen(data))
-    # WHEN it is run THEN its output stands there, and how it ended
+    # WHEN it is run THEN its output is shown, and how it ended
     offset = terminal.written
     terminal.send(b"\r")
-    assert terminal.when(lambda data: b"any key returns" in visible(data), offset=offset)
-    assert b"ended, exit 0" in visible(terminal.since(offset))
+    assert terminal.when(lambda data: b"press any key to return" in visible(data), offset=offset)
+    assert b"exited with code 0" in visible(terminal.since(offset))
     assert b"sbin" in visible(terminal.since(offset))
     # WHEN a key is pressed THEN the list is back
     offset = terminal.written
@@ -121,15 +121,15 @@ def test_the_output_of_a_command_stays_until_a_key(terminal: TerminalProgram) ->
 def test_text_pasted_without_brackets_runs_no_keys(terminal: TerminalProgram) -> None:
     # WHEN a terminal that does not mark pastes sends a line
     terminal.send(b":scale webapp1=5\r")
-    # THEN it stands at the command line, and waits
-    assert terminal.when(lambda data: "enter runs" in screen(data) and "scale webapp1=5" in screen(data))
+    # THEN it is shown at the command line, and waits
+    assert terminal.when(lambda data: "enter run" in screen(data) and "scale webapp1=5" in screen(data))
     assert b"scaled" not in visible(terminal.since(0))
     # WHEN enter comes by itself THEN it is run
     terminal.send(b"\r")
     assert terminal.when(lambda data: "webapp1 scaled from 3 to 5" in screen(data))
 
 
-def test_brought_back_from_the_background_it_is_drawn_and_takes_keys() -> None:
+def test_redraws_and_takes_keys_after_bg_and_fg() -> None:
     with TerminalProgram(["bash", "--norc", "-i"], columns=120, rows=36, controlling=True) as shell:
         # GIVEN the program in a shell with jobs
         shell.send(" ".join(_RUN).encode() + b"\r")
@@ -185,7 +185,7 @@ def test_a_second_sigcont_leaves_the_terminal_in_raw_mode() -> None:
         assert terminal.when(lambda data: _LEFT in data, offset=offset)
 
 
-def test_a_terminal_that_goes_away_ends_it() -> None:
+def test_exits_when_the_terminal_is_closed() -> None:
     # GIVEN a program that gets no signal when its terminal goes away
     program = TerminalProgram(_RUN, columns=120, rows=36)
     assert program.when(shown)
@@ -200,12 +200,12 @@ def test_standard_error_may_go_to_a_file(tmp_path: Path) -> None:
     errors = tmp_path / "errors"
     command = ["sh", "-c", 'exec "$@" 2>"$0"', str(errors), *_RUN]
     with TerminalProgram(command, columns=120, rows=36) as program:
-        # THEN the screen is on the terminal all the same, and none of it is in the file
+        # THEN the screen is on the terminal anyway, and none of it is in the file
         assert program.when(shown)
         assert errors.read_bytes() == b""
 
 
-def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
+def test_slow_key_shows_the_busy_indicator(tmp_path: Path) -> None:
     # GIVEN a key that keeps the event loop busy until a file is there
     code = (
         "import os, sys, time; from tui.cli import main; from tui.screens.main import MainScreen\n"
@@ -215,7 +215,7 @@ def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(shown)
-        # WHEN it is pressed, THEN the sign comes meanwhile, and gives its place back afterwards
+        # WHEN it is pressed, THEN the busy indicator is shown, and removed afterwards
         program.send(b"j")
         assert program.when(lambda data: b"working..." in data)
         offset = program.written
@@ -223,8 +223,8 @@ def test_a_key_that_takes_long_says_so_until_it_is_done(tmp_path: Path) -> None:
         assert program.when(lambda data: "simulated" in screen(data), offset=offset)
 
 
-def test_the_sign_goes_though_the_screen_that_had_the_key_was_closed() -> None:
-    # GIVEN that the call which a key leaves for after its frame is lost, as it is on a screen that closes
+def test_busy_indicator_clears_after_its_screen_is_closed() -> None:
+    # GIVEN that a key's after-frame callback is lost, as happens on a screen that closes
     code = (
         "from tui.cli import main; from tui.frame.driver import FrameDriver\n"
         "FrameDriver._post_input = lambda self, message: self._app.post_message(message)\n"
@@ -232,7 +232,7 @@ def test_the_sign_goes_though_the_screen_that_had_the_key_was_closed() -> None:
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(shown)
-        # WHEN keys are pressed, THEN the sign goes: only then can a second one come
+        # WHEN keys are pressed, THEN the indicator clears: only then can it appear a second time
         deadline = time.monotonic() + 60
         while program.since(0).count(b"working...") < 2:
             assert time.monotonic() < deadline
@@ -241,8 +241,8 @@ def test_the_sign_goes_though_the_screen_that_had_the_key_was_closed() -> None:
         assert program.when(lambda data: data.count(b"working...") >= 2 and "simulated" in screen(data))
 
 
-def test_a_change_that_waits_for_its_frame_is_not_lost_with_the_sign() -> None:
-    # GIVEN a title that has changed, and waits for the next frame when the row of the sign is painted
+def test_pending_repaint_survives_the_busy_indicator() -> None:
+    # GIVEN a changed title that is waiting for the next frame when the indicator's row is painted
     code = (
         "from tui.cli import main; from tui.screens.main import MainScreen\n"
         "from tui.screens.painting import paint_row\n"
@@ -258,7 +258,7 @@ def test_a_change_that_waits_for_its_frame_is_not_lost_with_the_sign() -> None:
         assert program.when(lambda data: "Another title" in screen(data))
 
 
-def test_what_is_closed_leaves_the_screen_though_a_hidden_widget_has_changed() -> None:
+def test_closed_toast_is_erased_after_a_hidden_widget_changes() -> None:
     # GIVEN a key that takes a toast away and asks for a size, just after a hidden widget has changed
     code = (
         "from tui.cli import main; from tui.screens.main import MainScreen\n"
@@ -276,7 +276,7 @@ def test_what_is_closed_leaves_the_screen_though_a_hidden_widget_has_changed() -
         assert program.when(lambda data: b"Soon gone" in data and "Soon gone" not in screen(data))
 
 
-def test_a_window_that_is_back_at_its_size_is_painted_anew(terminal: TerminalProgram) -> None:
+def test_resize_to_the_same_size_repaints(terminal: TerminalProgram) -> None:
     assert terminal.when(lambda data: "? help" in screen(data))
     terminal.rest()
     offset = terminal.written
@@ -311,8 +311,8 @@ def test_a_page_is_sent_once() -> None:
     ],
     ids=["slow_link", "backlog"],
 )
-def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path, holding: str) -> None:
-    # GIVEN a link that is taken until the test frees it, and the last page is painted
+def test_frames_are_coalesced_on_a_slow_link(tmp_path: Path, holding: str) -> None:
+    # GIVEN a link that is busy until the test frees it and the last page is painted
     taken = tmp_path / "taken"
     code = (
         "import os; from tui.frame.driver import Backlog, FrameDriver; from tui.cli import main\n"
@@ -336,7 +336,7 @@ def test_over_a_slow_link_frames_wait_and_are_sent_as_one(tmp_path: Path, holdin
         assert b"SUBNET" not in program.since(began)
 
 
-def test_no_object_is_changed_while_the_screen_is_behind(tmp_path: Path) -> None:
+def test_changes_are_refused_while_the_screen_lags(tmp_path: Path) -> None:
     taken, asked = tmp_path / "taken", tmp_path / "asked"
     code = (
         "from pathlib import Path; from tui.frame.driver import Backlog; from tui.cli import main\n"

@@ -1,4 +1,4 @@
-"""A trace in the app: the other end is chosen, the cause and the mend are on the page."""
+"""Traces in the app: choosing the other end, and the cause and fix on the page."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from tui.locations import Location
 from tui.tables.registry import TABLES
 
 
-def app_at(place: Location) -> DnetApp:
+def app_at(location: Location) -> DnetApp:
     session = Session(cluster=DemoCluster(DemoTransport("demo"), SdkEngine), context="demo", demo=True)
-    return DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=place)
+    return DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=location)
 
 
 async def test_t_finds_out_why_a_service_does_not_reach_its_database() -> None:
@@ -29,12 +29,12 @@ async def test_t_finds_out_why_a_service_does_not_reach_its_database() -> None:
         await until(pilot, shows(app, "Trace from webapp1"))
         assert "mysql" in screen_text(app)
         await pilot.press("enter")
-        # THEN the failing hop, its cause and the mend are on the page
+        # THEN the failing hop, its cause and the fix are on the page
         await until(pilot, shows(app, "vxlan-blocked"))
         assert "iptables -D INPUT -s 10.20.0.11/32 -p udp" in screen_text(app)
         await pilot.press("c")
         await until(pilot, shows(app, "copied"))
-        # WHEN it is reversed THEN packets go the other way, which is well
+        # WHEN it is reversed THEN the opposite direction is traced, which works
         await pilot.press("R")
         await until(pilot, shows(app, "Trace from mysql to webapp1"))
         await until(pilot, shows(app, "Hops"))
@@ -46,9 +46,9 @@ async def test_t_on_a_published_port_asks_where_packets_come_from() -> None:
         await until(pilot, shows(app, "edge_traefik:80"))
         await pilot.pause(IDLE_TIME)
         await pilot.press("T")
-        await until(pilot, shows(app, "as the outside comes in"))
+        await until(pilot, shows(app, "node (external client)"))
         assert "Trace to port 80" in screen_text(app)
         await pilot.press(*"nobody", "enter")
         await until(pilot, shows(app, "There is no service, task, container or node nobody."))
         await pilot.press("ctrl+u", *"worker-2", "enter")
-        await until(pilot, shows(app, "reached"))
+        await until(pilot, shows(app, " reachable"))

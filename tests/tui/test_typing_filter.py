@@ -1,4 +1,4 @@
-"""Typing a filter: it begins empty, its keys are in the last row, earlier ones come back, an empty list explains."""
+"""Typing a filter: it starts empty, has footer keys and a history, and an empty result is explained."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ async def test_a_new_filter_begins_empty_and_up_recalls_the_last_one() -> None:
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("slash", "w", "e", "b", "enter")
         await until(pilot, shows(app, "━━ Services  /web ━"))
-        # WHEN another one is begun, THEN what is typed is all of it
+        # WHEN another one is started, THEN what is typed is all of it
         await pilot.press("slash", "d", "b", "enter")
         await until(pilot, shows(app, "━━ Services  /db ━"))
         # WHEN up is pressed before anything was typed, THEN earlier ones come, newest first
@@ -36,7 +36,7 @@ async def test_a_new_filter_begins_empty_and_up_recalls_the_last_one() -> None:
 
 
 @pytest.mark.parametrize("end", ["", "\r"])
-async def test_a_filter_typed_while_its_page_is_being_made_holds(end: str) -> None:
+async def test_filter_typed_while_the_page_loads_is_kept(end: str) -> None:
     app = make_app(view="overview")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "Overview"))
@@ -48,22 +48,22 @@ async def test_a_filter_typed_while_its_page_is_being_made_holds(end: str) -> No
         await until(pilot, shows(app, "━━ Nodes  /wor"))
 
 
-async def test_while_a_filter_is_typed_the_last_row_has_its_keys() -> None:
+async def test_footer_shows_filter_keys_while_typing() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "web"))
         before = row(app, 23)
         await pilot.press("slash", "w")
-        await until(pilot, lambda: "enter keeps it  esc clears" in row(app, 23))
+        await until(pilot, lambda: "enter apply  esc clear" in row(app, 23))
         await pilot.press("escape")
         await until(pilot, lambda: row(app, 23) == before)
 
 
-async def test_an_empty_list_names_what_its_filter_could_have_said() -> None:
+async def test_empty_result_lists_the_available_values() -> None:
     app = make_app(view="tasks")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "web.1"))
-        # WHEN a state is looked for that no task is in
+        # WHEN a state is searched for that no task is in
         await pilot.press("slash", *"state", "equals_sign", *"zzz", "enter")
         # THEN the list says which there are
         await until(pilot, shows(app, "Nothing matches /state=zzz."))
@@ -71,24 +71,24 @@ async def test_an_empty_list_names_what_its_filter_could_have_said() -> None:
         assert cluster_of(app).snapshot.tasks
 
 
-async def test_a_filter_that_compares_with_no_number_says_so_once_it_is_entered() -> None:
-    said = "cpu>x compares with no number"
+async def test_non_numeric_comparison_is_reported_on_enter() -> None:
+    message = "cpu>x needs a number"
     app = make_app(view="services")
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "web"))
-        # WHEN it is typed THEN nothing is said yet
+        # WHEN it is typed THEN there is no error yet
         await pilot.press("slash", *"cpu", "greater_than_sign", "x")
         await until(pilot, shows(app, "/cpu>x"))
-        assert said not in screen_text(app)
+        assert message not in screen_text(app)
         assert not app.main.toast.text
-        # WHEN it is entered THEN all rows stay, and it is said why
+        # WHEN it is entered THEN all rows stay, and the error is shown
         await pilot.press("enter")
-        await until(pilot, lambda: app.main.toast.text.startswith(said))
+        await until(pilot, lambda: app.main.toast.text.startswith(message))
         assert "/cpu>x" in row(app, 2)
         assert "web" in screen_text(app)
 
 
-async def test_an_empty_list_says_which_part_of_its_filter_is_not_understood() -> None:
+async def test_empty_result_names_the_unknown_field() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "web"))
@@ -98,7 +98,7 @@ async def test_an_empty_list_says_which_part_of_its_filter_is_not_understood() -
         assert not app.main.toast.text
 
 
-async def test_a_search_for_nothing_is_the_last_one_again() -> None:
+async def test_empty_search_repeats_the_last_one() -> None:
     # GIVEN a text in which something was found
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
@@ -106,13 +106,13 @@ async def test_a_search_for_nothing_is_the_last_one_again() -> None:
         await pilot.press("d")
         await until(pilot, shows(app, "describe ━"))
         await pilot.press("slash", *"e", "enter")
-        await until(pilot, shows(app, "hit 1 of"))
-        # WHEN nothing is looked for, THEN the same is, from there on
+        await until(pilot, shows(app, "match 1 of"))
+        # WHEN the search is empty, THEN the last one continues from the current match
         await pilot.press("slash", "enter")
-        await until(pilot, shows(app, "hit 2 of"))
+        await until(pilot, shows(app, "match 2 of"))
 
 
-async def test_a_search_in_a_log_goes_to_the_newest_hit_on_enter(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_log_search_starts_at_the_newest_match(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a log that is followed
     app = make_app(view="services")
     lines = tuple(LogLine(float(n), "stdout", f"{'order' if n in (3, 9) else 'line'} {n}", "t") for n in range(200))
@@ -129,8 +129,8 @@ async def test_a_search_in_a_log_goes_to_the_newest_hit_on_enter(monkeypatch: py
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("l")
         await until(pilot, shows(app, "line 199"))
-        # WHEN something is looked for that is far above
+        # WHEN something is searched for that is far above
         await pilot.press("slash", *"order", "enter")
-        # THEN the newest place is shown, and n goes on from it
-        await until(pilot, shows(app, "hit 2 of 2"))
+        # THEN the newest match is shown
+        await until(pilot, shows(app, "match 2 of 2"))
         assert "order 9" in screen_text(app)

@@ -1,4 +1,4 @@
-"""An app with widgets of ours and a painter, and one that is full of hostile text."""
+"""Test apps: one that hosts our widgets with a painter, and one full of hostile text."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from textual.app import App, ComposeResult
 from textual.widget import Widget
 
-from tests.unit.tables.table_sample import PLACE, Thing, World, by_group, errors
+from tests.unit.tables.table_sample import LOCATION, Thing, World, by_group, errors
 from tui.look.themes import install
 from tui.look.tokens import ColorMode, palette
 from tui.text.bar import BarItem
@@ -30,7 +30,7 @@ class WidgetApp(App[None]):
         super().__init__(ansi_color=choice.ansi or None)
         self._make = make
         self.painter = Painter(palette(choice), ascii)
-        self.heard: list[object] = []
+        self.received: list[object] = []
         install(self, choice)
 
     def compose(self) -> ComposeResult:
@@ -38,28 +38,28 @@ class WidgetApp(App[None]):
             yield make()
 
     def on_resource_table_row_highlighted(self, message: ResourceTable.RowHighlighted) -> None:
-        self.heard.append(("cursor", message.key and message.key.id))
+        self.received.append(("cursor", message.key and message.key.id))
 
     def on_resource_table_row_selected(self, message: ResourceTable.RowSelected) -> None:
-        self.heard.append(("selected", message.key.id))
+        self.received.append(("selected", message.key.id))
 
     def on_resource_table_sorted(self, message: ResourceTable.Sorted) -> None:
-        self.heard.append(("sorted", message.column, message.reverse))
+        self.received.append(("sorted", message.column, message.reverse))
 
     def on_resource_table_counted(self) -> None:
-        self.heard += [("counted", table.shown, table.total) for table in self.query(ResourceTable)]
+        self.received += [("counted", table.shown, table.total) for table in self.query(ResourceTable)]
 
     def on_bar_clicked(self, message: Bar.Clicked) -> None:
-        self.heard.append(("act", message.act))
+        self.received.append(("act", message.act))
 
     def on_title_rule_clicked(self) -> None:
-        self.heard.append("rule")
+        self.received.append("rule")
 
     def on_event_strip_clicked(self, message: EventStrip.Clicked) -> None:
-        self.heard.append(("event", message.index))
+        self.received.append(("event", message.index))
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
-        self.heard.append(("line", message.index))
+        self.received.append(("line", message.index))
 
 
 def screen_text(app: App[None]) -> list[str]:
@@ -99,7 +99,7 @@ def hostile_app(choice: ColorMode, ascii: bool) -> WidgetApp:
 
     class Hostile(WidgetApp):
         def on_mount(self) -> None:
-            self.query_one(ResourceTable).update(world.moment())
+            self.query_one(ResourceTable).update(world.render_context())
             self.query_one(LinesView).show(lines)
             self.query_one(LinesView).search("e")
             self.query_one(EventStrip).show(lines)
@@ -108,7 +108,7 @@ def hostile_app(choice: ColorMode, ascii: bool) -> WidgetApp:
             self.call_after_refresh(self.call_after_refresh, self.ready)
 
         def ready(self) -> None:
-            """All else is on the screen; the word that says so comes in the next frame."""
+            """Shows READY one frame after everything else is on screen."""
             bar = [BarItem((*line, ("  ", ""))) for line in lines[:3]]
             self.query_one(Bar).show(bar, [BarItem((("READY", "ok"),))])
 
@@ -117,7 +117,7 @@ def hostile_app(choice: ColorMode, ascii: bool) -> WidgetApp:
 
     return Hostile(
         lambda: TitleRule(),
-        lambda: ResourceTable(spec, PLACE),
+        lambda: ResourceTable(spec, LOCATION),
         LinesView,
         EventStrip,
         lambda: Bar(),

@@ -1,4 +1,4 @@
-"""Changes become frames at once where it is quiet, and are gathered in a flood. Time is a number here."""
+"""Changes are delivered promptly when idle, and batched during a flood. Time is simulated."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.tables.spec import RenderContext
 
 
 class Handle:
-    """A call that is due."""
+    """A scheduled callback."""
 
     def __init__(self, at: float, call: Callable[[], Any]) -> None:
         self.at, self.call, self.cancelled = at, call, False
@@ -25,7 +25,7 @@ class Handle:
 
 
 class Loop:
-    """The part of an event loop that the bridge needs, with time that is set."""
+    """The part of an event loop that the bridge needs, with a manual clock."""
 
     def __init__(self) -> None:
         self.now = 1000.0
@@ -44,8 +44,8 @@ class Loop:
     def call_later(self, delay: float, call: Callable[[], Any]) -> Handle:
         return self.call_at(self.now + delay, call)
 
-    def go(self, seconds: float) -> None:
-        """Time goes on; what is due is called."""
+    def advance(self, seconds: float) -> None:
+        """Advances the time and runs the callbacks that are due."""
         end = self.now + seconds
         while self._due and self._due[0][0] <= end:
             at, _, handle = heapq.heappop(self._due)
@@ -55,22 +55,22 @@ class Loop:
         self.now = end
 
 
-class Changing:
-    """A cluster of which only changes matter."""
+class FakeCluster:
+    """A cluster that only publishes changes."""
 
     def __init__(self) -> None:
-        self.tell: Callable[[Changes], None] = lambda changes: None
+        self.notify: Callable[[Changes], None] = lambda changes: None
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
-        self.tell = listener
+        self.notify = listener
         return lambda: None
 
 
-class Stage:
+class Harness:
     """A bridge, and the times at which it delivered."""
 
     def __init__(self, loop: Loop) -> None:
-        self.loop, self.cluster = loop, Changing()
+        self.loop, self.cluster = loop, FakeCluster()
         self.frames: list[tuple[float, Frame]] = []
         self.bridge = Bridge(
             cast(Cluster, self.cluster),
@@ -79,96 +79,96 @@ class Stage:
             get_context=lambda: RenderContext(EMPTY, loop.now),
         )
         self.bridge.start()
-        loop.go(5.0)
+        loop.advance(5.0)
         self.frames.clear()
 
     def change(self, id: str = "a", events: int = 0) -> None:
-        self.cluster.tell(Changes(frozenset({Key(Kind.CONTAINER, id)}), frozenset({Kind.CONTAINER}), events=events))
+        self.cluster.notify(Changes(frozenset({Key(Kind.CONTAINER, id)}), frozenset({Kind.CONTAINER}), events=events))
 
 
 @pytest.fixture
-def stage(monkeypatch: pytest.MonkeyPatch) -> Stage:
+def harness(monkeypatch: pytest.MonkeyPatch) -> Harness:
     loop = Loop()
     monkeypatch.setattr("tui.bridge.asyncio.get_running_loop", lambda: loop)
-    return Stage(loop)
+    return Harness(loop)
 
 
-def test_a_change_on_a_quiet_screen_is_shown_at_once(stage: Stage) -> None:
+def test_a_change_on_a_quiet_screen_is_shown_at_once(harness: Harness) -> None:
     # WHEN two changes come together
-    at = stage.loop.now
-    stage.change("a")
-    stage.change("b")
-    stage.loop.go(1.0)
+    at = harness.loop.now
+    harness.change("a")
+    harness.change("b")
+    harness.loop.advance(1.0)
     # THEN one frame shows both
-    assert [round(when - at, 6) for when, _ in stage.frames] == [DEBOUNCE]
-    changes = stage.frames[0][1].changes
+    assert [round(when - at, 6) for when, _ in harness.frames] == [DEBOUNCE]
+    changes = harness.frames[0][1].changes
     assert changes is not None
     assert {key.id for key in changes.keys} == {"a", "b"}
 
 
-def test_so_are_some_that_follow(stage: Stage) -> None:
+def test_short_burst_is_not_throttled(harness: Harness) -> None:
     # WHEN changes follow one another, each later than a frame
-    at = stage.loop.now
+    at = harness.loop.now
     for _ in range(BURST + 1):
-        stage.change()
-        stage.loop.go(2 * DEBOUNCE)
-    stage.loop.go(1.0)
-    # THEN the first ones are not kept waiting, the next is
-    waits = [round(when - at - index * 2 * DEBOUNCE, 6) for index, (when, _) in enumerate(stage.frames)]
+        harness.change()
+        harness.loop.advance(2 * DEBOUNCE)
+    harness.loop.advance(1.0)
+    # THEN the first ones are not delayed, but the next one is
+    waits = [round(when - at - index * 2 * DEBOUNCE, 6) for index, (when, _) in enumerate(harness.frames)]
     assert waits[:BURST] == [DEBOUNCE] * BURST
     assert waits[BURST] > DEBOUNCE
 
 
-def test_many_changes_are_ten_frames_a_second(stage: Stage) -> None:
-    # WHEN single changes come, one hundred a second, for less than makes a flood
+def test_many_changes_are_limited_to_ten_frames_per_second(harness: Harness) -> None:
+    # WHEN changes arrive at 100 per second, too briefly to count as a flood
     for _ in range(60):
-        stage.change()
-        stage.loop.go(0.01)
-    assert len(stage.frames) <= 0.6 / INTERVAL + BURST
+        harness.change()
+        harness.loop.advance(0.01)
+    assert len(harness.frames) <= 0.6 / INTERVAL + BURST
 
 
-def test_a_flood_gets_half_the_frames_until_it_is_over(stage: Stage) -> None:
+def test_a_flood_gets_half_the_frames_until_it_is_over(harness: Harness) -> None:
     # GIVEN a flood that has gone on for a while
     for _ in range(400):
-        stage.change(events=5)
-        stage.loop.go(0.01)
+        harness.change(events=5)
+        harness.loop.advance(0.01)
     # WHEN it goes on for ten seconds
-    stage.frames.clear()
+    harness.frames.clear()
     for _ in range(1000):
-        stage.change(events=5)
-        stage.loop.go(0.01)
+        harness.change(events=5)
+        harness.loop.advance(0.01)
     # THEN it is shown five times a second, with nothing left out
-    assert 49 <= len(stage.frames) <= 51
-    assert sum(frame.changes.events for _, frame in stage.frames if frame.changes) >= 4900
+    assert 49 <= len(harness.frames) <= 51
+    assert sum(frame.changes.events for _, frame in harness.frames if frame.changes) >= 4900
     # AND when it is over and quiet again, a change is shown at once
     for _ in range(FLOOD):
-        stage.loop.go(1.0)
-        stage.change()
-    stage.loop.go(1.0)
-    at = stage.loop.now
-    stage.frames.clear()
-    stage.change()
-    stage.loop.go(1.0)
-    assert round(stage.frames[0][0] - at, 6) == DEBOUNCE
+        harness.loop.advance(1.0)
+        harness.change()
+    harness.loop.advance(1.0)
+    at = harness.loop.now
+    harness.frames.clear()
+    harness.change()
+    harness.loop.advance(1.0)
+    assert round(harness.frames[0][0] - at, 6) == DEBOUNCE
 
 
-def test_a_torrent_gets_rare_frames_but_news_do_not_wait(stage: Stage) -> None:
+def test_storm_throttles_frames_except_for_new_kinds_and_links(harness: Harness) -> None:
     for _ in range(40):
-        stage.change(events=500)
-        stage.loop.go(0.5)
-    assert len([at for at, _ in stage.frames if at > stage.loop.now - 10]) == 10 / STORM_INTERVAL
+        harness.change(events=500)
+        harness.loop.advance(0.5)
+    assert len([at for at, _ in harness.frames if at > harness.loop.now - 10]) == 10 / STORM_INTERVAL
     for news in (Changes(kinds=frozenset({Kind.IMAGE})), Changes(links=True)):
-        before = len(stage.frames)
-        stage.cluster.tell(news)
-        stage.loop.go(2 * INTERVAL)
-        assert len(stage.frames) == before + 1
-    assert sum(frame.changes.events for _, frame in stage.frames if frame.changes) == 20_000
+        before = len(harness.frames)
+        harness.cluster.notify(news)
+        harness.loop.advance(2 * INTERVAL)
+        assert len(harness.frames) == before + 1
+    assert sum(frame.changes.events for _, frame in harness.frames if frame.changes) == 20_000
 
 
-def test_nothing_piles_up_while_the_terminal_is_lent(stage: Stage) -> None:
-    stage.bridge.pause()
+def test_nothing_accumulates_while_paused(harness: Harness) -> None:
+    harness.bridge.pause()
     for _ in range(3):
-        stage.change()
-    assert not stage.bridge._pending
-    stage.bridge.resume()
-    assert stage.frames[-1][1].changes is None
+        harness.change()
+    assert not harness.bridge._pending
+    harness.bridge.resume()
+    assert harness.frames[-1][1].changes is None

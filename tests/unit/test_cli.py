@@ -1,4 +1,4 @@
-"""The command line: what it takes, what it refuses and with which words."""
+"""Command-line parsing and usage errors."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ def run(*arguments: str, **environ: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_options_are_read_in_all_ways_that_docker_takes_them() -> None:
-    # GIVEN one option written in four ways
-    ways = (["-H", "unix:///a"], ["-Hunix:///a"], ["--host", "unix:///a"], ["--host=unix:///a"])
+def test_all_docker_option_spellings_are_accepted() -> None:
+    # GIVEN four spellings of one option
+    spellings = (["-H", "unix:///a"], ["-Hunix:///a"], ["--host", "unix:///a"], ["--host=unix:///a"])
     # WHEN each is parsed, THEN they mean the same
-    assert {cli.parse(way).host for way in ways} == {"unix:///a"}
+    assert {cli.parse(spelling).host for spelling in spellings} == {"unix:///a"}
 
 
-def test_switches_and_values_stand_beside_each_other() -> None:
+def test_switches_and_valued_options_combine() -> None:
     # WHEN several are given
     options = cli.parse(["--demo", "--view", "services", "--readonly", "--theme=light", "--ascii"])
     # THEN all are there
@@ -39,23 +39,23 @@ def test_switches_and_values_stand_beside_each_other() -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "words"),
+    ("arguments", "message"),
     [
-        (["--viwe", "x"], "there is no option --viwe"),
-        (["pods"], "there is no command pods; did you mean ps"),
+        (["--viwe", "x"], "unknown option --viwe"),
+        (["pods"], "unknown command pods; did you mean ps"),
         (["servics"], "did you mean services"),
         (["--view"], "--view needs a value"),
         (["--view", "--demo"], "--view needs a value"),
         (["--view="], "--view needs a value"),
         (["--demo=1"], "--demo takes no value"),
         (["--theme", "blue"], "themes are auto, dark, light, ansi"),
-        (["-H", "unix:///a", "--context", "b"], "give one of them"),
-        (["--demo", "-H", "unix:///a"], "cluster of its own"),
+        (["-H", "unix:///a", "--context", "b"], "use only one"),
+        (["--demo", "-H", "unix:///a"], "uses its own cluster"),
     ],
 )
-def test_what_makes_no_sense_is_refused_in_a_sentence(arguments: list[str], words: str) -> None:
-    # WHEN it is parsed, THEN the sentence says what would be right
-    with pytest.raises(cli.UsageError, match=words):
+def test_invalid_arguments_raise_usage_errors(arguments: list[str], message: str) -> None:
+    # WHEN it is parsed, THEN the message says what is wrong
+    with pytest.raises(cli.UsageError, match=message):
         cli.parse(arguments)
 
 
@@ -64,14 +64,14 @@ def test_an_unknown_view_names_the_valid_ones() -> None:
     done = run("--view", "pods")
     # THEN it ends with usage and lists all views
     assert done.returncode == 2
-    assert done.stderr.startswith("dnet-tui: there is no view pods")
+    assert done.stderr.startswith("dnet-tui: unknown view pods")
     assert all(name in done.stderr for name in tabs.names())
 
 
-def test_without_a_terminal_it_says_so() -> None:
+def test_ui_requires_a_terminal() -> None:
     # WHEN output is no terminal
     done = run("--demo")
-    # THEN one sentence says what it needs
+    # THEN a one-line message says so
     assert done.returncode == 2
     assert done.stderr.count("\n") == 1
     assert "must be a terminal" in done.stderr
@@ -98,26 +98,26 @@ def test_version_is_that_of_the_package() -> None:
     assert run("--version").stdout.strip() == f"dnet-tui {project['version']}"
 
 
-def test_a_crash_is_one_sentence_and_a_log(tmp_path: object, capsys: pytest.CaptureFixture[str]) -> None:
-    # GIVEN an error that nobody caught
+def test_crash_prints_one_line_and_logs_the_traceback(tmp_path: object, capsys: pytest.CaptureFixture[str]) -> None:
+    # GIVEN an uncaught exception
     options = cli.StartOptions()
     try:
         raise RuntimeError("the roof is off\nand more")
     except RuntimeError as error:
         # WHEN it ends the program
         code = cli.report_crash(options, error)
-    # THEN one sentence is on stderr, and the story in the log
-    said = capsys.readouterr().err
-    assert (code, said.count("\n")) == (1, 1)
-    assert "the roof is off" in said
+    # THEN stderr has one line, and the log has the traceback
+    stderr = capsys.readouterr().err
+    assert (code, stderr.count("\n")) == (1, 1)
+    assert "the roof is off" in stderr
     with open(cli.log_path()) as log:
         assert "Traceback" in log.read()
 
 
 def test_warnings_of_other_packages_never_reach_stderr() -> None:
-    # GIVEN an SSH endpoint on which nobody listens: asyncssh is imported, which warns with some of its dependencies
+    # GIVEN an SSH endpoint with no listener: this imports asyncssh, which warns with some dependency versions
     done = run("ps", "-H", "ssh://nobody@127.0.0.1:1")
-    # THEN only the sentence about it is written
+    # THEN only the error message is written
     assert done.returncode != 0
     assert "Warning" not in done.stderr
     assert done.stderr.startswith("dnet-tui: ")

@@ -29,7 +29,7 @@ def read(tmp_path: Path, text: str, **environ: str) -> tuple[Settings, list[str]
     return config, [str(problem).replace(f"{tmp_path}/", "") for problem in problems]
 
 
-def test_no_file_is_all_defaults(tmp_path: Path) -> None:
+def test_missing_file_gives_defaults(tmp_path: Path) -> None:
     # GIVEN no file WHEN loaded THEN the defaults, and nothing is wrong
     assert load(tmp_path / "config.toml", {}) == (Settings(), ())
 
@@ -83,85 +83,85 @@ def test_all_settings_are_read(tmp_path: Path) -> None:
     [
         (
             'theme = "drak"',
-            'line 2: theme: It takes one of "auto", "dark", "light", "ansi", not "drak". Did you mean dark?',
+            'line 2: theme: Expected one of "auto", "dark", "light", "ansi", not "drak". Did you mean dark?',
         ),
-        ("theme = 1", 'line 2: theme: It takes one of "auto", "dark", "light", "ansi", not 1.'),
-        ('ascii = "maybe"', 'line 2: ascii: It takes true, false or "auto", not "maybe".'),
-        ("mouse = 1", "line 2: mouse: It takes true or false, not 1."),
-        ("fps = 100", "line 2: fps: It takes a number from 1 to 30, not 100."),
-        ("fps = true", "line 2: fps: It takes a number from 1 to 30, not true."),
-        ("keys = 1", "line 2: keys: It is a table: write [keys]."),
+        ("theme = 1", 'line 2: theme: Expected one of "auto", "dark", "light", "ansi", not 1.'),
+        ('ascii = "maybe"', 'line 2: ascii: Expected true, false or "auto", not "maybe".'),
+        ("mouse = 1", "line 2: mouse: Expected true or false, not 1."),
+        ("fps = 100", "line 2: fps: Expected a number from 1 to 30, not 100."),
+        ("fps = true", "line 2: fps: Expected a number from 1 to 30, not true."),
+        ("keys = 1", "line 2: keys: Expected a table: write [keys]."),
         (
             "[keys]\nlogs = 1",
-            'line 3: keys.logs: It takes a key or a list of keys, such as "x" or ["x", "^x"].',
+            'line 3: keys.logs: Expected a key or a list of keys, such as "x" or ["x", "^x"].',
         ),
         (
             '[keys]\nlogs = "foo"',
-            "line 3: keys.logs: 'foo' is no key; write one like x, ^l, F2 or esc.",
+            "line 3: keys.logs: 'foo' is not a valid key; use one like x, ^l, F2 or esc.",
         ),
-        ("contexts = 1", "line 2: contexts: It is a table: write [contexts.NAME]."),
-        ("[contexts]\na = 1", "line 3: contexts.a: It is a table: write [contexts.a]."),
+        ("contexts = 1", "line 2: contexts: Expected a table: write [contexts.NAME]."),
+        ("[contexts]\na = 1", "line 3: contexts.a: Expected a table: write [contexts.a]."),
         (
             '[contexts.a]\nmark = "prod"',
-            'line 3: contexts.a.mark: It takes one of "", "production", "staging", not "prod".'
+            'line 3: contexts.a.mark: Expected one of "", "production", "staging", not "prod".'
             " Did you mean production?",
         ),
         (
             "[contexts.a]\nmarks = 1",
-            "line 3: contexts.a.marks: There is no such setting; it is written mark, in [contexts.NAME].",
+            "line 3: contexts.a.marks: Unknown setting; use mark in [contexts.NAME].",
         ),
         (
             '[contexts.a]\nlabel = "a\\nb"',
-            'line 3: contexts.a.label: It takes a text on one line, not "a\nb".',
+            'line 3: contexts.a.label: Expected a single-line string, not "a\nb".',
         ),
         (
             '[nodes.a]\nhost = "-oProxyCommand=x"',
-            'line 3: nodes.a.host: It takes one word, not "-oProxyCommand=x".',
+            'line 3: nodes.a.host: Expected a single word, not "-oProxyCommand=x".',
         ),
-        ('[nodes.a]\nuser = "a b"', 'line 3: nodes.a.user: It takes one word, not "a b".'),
-        ("[nodes.a]\nport = 0", "line 3: nodes.a.port: It takes a number from 1 to 65535, not 0."),
+        ('[nodes.a]\nuser = "a b"', 'line 3: nodes.a.user: Expected a single word, not "a b".'),
+        ("[nodes.a]\nport = 0", "line 3: nodes.a.port: Expected a number from 1 to 65535, not 0."),
         (
             '[nodes.a]\njump = "gate:x"',
-            'line 3: nodes.a.jump: It takes hosts like "user@gate:2222", several with commas, not "gate:x".',
+            'line 3: nodes.a.jump: Expected comma-separated hosts such as "user@gate:2222", not "gate:x".',
         ),
     ],
 )
-def test_what_is_wrong_says_what_would_be_right(tmp_path: Path, text: str, problem: str) -> None:
+def test_invalid_value_message_says_what_is_expected(tmp_path: Path, text: str, problem: str) -> None:
     # GIVEN a file with one mistake and one setting that is right
     config, problems = read(tmp_path, f"readonly = true\n{text}")
-    # WHEN loaded THEN the sentence names file and key, the default is used there, and the rest holds
+    # WHEN loaded THEN the message names the file and key, that key has its default, and the rest applies
     assert problems == [f"config.toml, {problem}"]
     assert config.readonly
     assert (config.theme, config.ascii, config.mouse, config.fps, config.keys) == ("auto", "auto", True, 10, {})
 
 
-def test_an_unknown_setting_names_those_that_are(tmp_path: Path) -> None:
-    # GIVEN a setting that is none WHEN loaded THEN the nearest is named
+def test_unknown_setting_lists_the_valid_ones(tmp_path: Path) -> None:
+    # GIVEN an unknown setting WHEN loaded THEN the closest match is suggested
     _, problems = read(tmp_path, 'themes = "dark"')
-    assert problems[0].startswith("config.toml, line 1: themes: There is no such setting; there are theme, color, ")
+    assert problems[0].startswith("config.toml, line 1: themes: Unknown setting; valid settings are theme, color, ")
     assert problems[0].endswith("Did you mean theme?")
 
 
 NO_VALUE = (
-    "It is not TOML: Invalid value; texts stand in quotes, yes and no are true and false. The whole file is ignored."
+    "Invalid TOML: Invalid value; strings need quotes, and booleans are true or false. The whole file is ignored."
 )
-NOT_READONLY = "There is no such setting; it is written readonly, above all tables or in [contexts.NAME]."
-NOT_MARK = "There is no such setting; it is written mark, in [contexts.NAME]."
+NOT_READONLY = "Unknown setting; use readonly at the top level or in [contexts.NAME]."
+NOT_MARK = "Unknown setting; use mark in [contexts.NAME]."
 #: Misspelled guards, each with the place that the error names.
-MEANT = [
+MISTYPED_GUARDS = [
     (
         "readonly = yes",
         f"line 1: {NO_VALUE}",
     ),
-    ('theme = "dark\nreadonly = true', "line 1: It is not TOML: A quote is not closed. The whole file is ignored."),
+    ('theme = "dark\nreadonly = true', "line 1: Invalid TOML: A quote is not closed. The whole file is ignored."),
     (
         "readonly = “true”",
-        "line 1: It is not TOML: Invalid value; texts stand in quotes, yes and no are true and false"
-        " (there is a left double quotation mark in it). The whole file is ignored.",
+        "line 1: Invalid TOML: Invalid value; strings need quotes, and booleans are true or false"
+        " (the line contains a left double quotation mark). The whole file is ignored.",
     ),
-    ('x = """\nreadonly = true\n', "line 3: It is not TOML: Unterminated string. The whole file is ignored."),
-    ('\nreadonly = "true"', 'line 2: readonly: It takes true or false, not "true".'),
-    ("readonly = 1", "line 1: readonly: It takes true or false, not 1."),
+    ('x = """\nreadonly = true\n', "line 3: Invalid TOML: Unterminated string. The whole file is ignored."),
+    ('\nreadonly = "true"', 'line 2: readonly: Expected true or false, not "true".'),
+    ("readonly = 1", "line 1: readonly: Expected true or false, not 1."),
     *(
         (
             f"\n\n{name} = true",
@@ -178,13 +178,13 @@ MEANT = [
         f"line 2: nodes.a.readonly: {NOT_READONLY}",
     ),
     ("[contexts.a]\nlocked = true", f"line 2: contexts.a.locked: {NOT_READONLY}"),
-    ('[contexts.a]\nreadonly = "yes"', 'line 2: contexts.a.readonly: It takes true or false, not "yes".'),
+    ('[contexts.a]\nreadonly = "yes"', 'line 2: contexts.a.readonly: Expected true or false, not "yes".'),
     (
         '[contexts.a]\nmark = "Production"',
-        'line 2: contexts.a.mark: It takes one of "", "production", "staging", not "Production".'
+        'line 2: contexts.a.mark: Expected one of "", "production", "staging", not "Production".'
         " Did you mean production?",
     ),
-    ("[contexts.a]\nmark = true", 'line 2: contexts.a.mark: It takes one of "", "production", "staging", not true.'),
+    ("[contexts.a]\nmark = true", 'line 2: contexts.a.mark: Expected one of "", "production", "staging", not true.'),
     *(
         (
             f"[contexts.a]\n{written}",
@@ -200,32 +200,32 @@ MEANT = [
         '[contexts.prod.eu]\nmark = "production"',
         'line 1: contexts.prod.eu: A name with a dot needs quotes: [contexts."prod.eu"].',
     ),
-    ("[contexts]\nreadonly = true", "line 2: contexts.readonly: It is a table: write [contexts.NAME]."),
-    ('[contexts]\ndefault = "read-only"', "line 2: contexts.default: It is a table: write [contexts.default]."),
-    ('[contexts."*"]\nmark = "staging"', "line 1: contexts.*: No docker context can have this name."),
+    ("[contexts]\nreadonly = true", "line 2: contexts.readonly: Expected a table: write [contexts.NAME]."),
+    ('[contexts]\ndefault = "read-only"', "line 2: contexts.default: Expected a table: write [contexts.default]."),
+    ('[contexts."*"]\nmark = "staging"', "line 1: contexts.*: Not a valid docker context name."),
     (
         '[contexts."unix:/run/a.sock"]\nreadonly = true',
-        "line 1: contexts.unix:/run/a.sock: It needs :// behind the scheme.",
+        "line 1: contexts.unix:/run/a.sock: The scheme must be followed by ://.",
     ),
-    ('[[contexts]]\nname = "a"\nmark = "production"', "line 1: contexts: It is a table: write [contexts.NAME]."),
+    ('[[contexts]]\nname = "a"\nmark = "production"', "line 1: contexts: Expected a table: write [contexts.NAME]."),
 ]
 
 
-@pytest.mark.parametrize(("text", "where"), MEANT)
-def test_a_guard_that_is_not_understood_is_closed(tmp_path: Path, text: str, where: str) -> None:
-    # GIVEN a file in which somebody guarded an engine, with a mistake
+@pytest.mark.parametrize(("text", "where"), MISTYPED_GUARDS)
+def test_mistyped_guard_fails_closed(tmp_path: Path, text: str, where: str) -> None:
+    # GIVEN a file with a mistake in a guard
     config, problems = read(tmp_path, text)
-    # WHEN loaded THEN changes are refused, and the sentence names file and line
+    # WHEN loaded THEN changes are refused, and the message names the file and line
     assert problems == [f"config.toml, {where}"]
     assert config.effective_readonly(False) == f"Changes are refused because of {tmp_path}/config.toml, {where}"
 
 
 @pytest.mark.parametrize("table", ["context", "Contexts", "profiles"])
-def test_a_guard_in_a_table_that_is_none_is_closed(tmp_path: Path, table: str) -> None:
+def test_guard_in_an_unknown_table_fails_closed(tmp_path: Path, table: str) -> None:
     # GIVEN a mark in a table of another name WHEN loaded THEN changes are refused
     config, problems = read(tmp_path, f'[{table}.prod]\nmark = "production"')
-    assert problems[0].startswith(f"config.toml, line 1: {table}: There is no such setting; there are theme, ")
-    assert config.misread
+    assert problems[0].startswith(f"config.toml, line 1: {table}: Unknown setting; valid settings are theme, ")
+    assert config.readonly_reason
 
 
 @pytest.mark.parametrize(
@@ -241,25 +241,25 @@ def test_a_guard_in_a_table_that_is_none_is_closed(tmp_path: Path, table: str) -
         '[nodes.a]\nusr = "prod"',
     ],
 )
-def test_other_faults_only_warn(tmp_path: Path, text: str) -> None:
-    # GIVEN a fault that has nothing to do with guards WHEN loaded THEN it is said, and changes are made
+def test_other_errors_only_warn(tmp_path: Path, text: str) -> None:
+    # GIVEN an error unrelated to guards WHEN loaded THEN it is reported, and changes are allowed
     config, problems = read(tmp_path, text)
     assert problems
     assert config.effective_readonly(False) is False
 
 
 def test_a_byte_order_mark_is_accepted(tmp_path: Path) -> None:
-    # GIVEN a file as an editor of Windows saves it WHEN loaded THEN it holds
+    # GIVEN a file saved by a Windows editor WHEN loaded THEN it applies
     path = tmp_path / "config.toml"
     path.write_bytes('\ufeffreadonly = true\r\n[contexts.a]\r\nmark = "staging"\r\n'.encode())
     config, problems = load(path, {})
     assert (config.readonly, config.contexts["a"].mark, problems) == (True, "staging", ())
 
 
-def test_what_is_no_toml_is_said(tmp_path: Path) -> None:
-    # GIVEN a file that is no TOML WHEN loaded THEN all defaults, and nothing is changed
+def test_invalid_toml_is_reported(tmp_path: Path) -> None:
+    # GIVEN invalid TOML WHEN loaded THEN defaults apply, and changes are refused
     config, problems = read(tmp_path, "theme = \nx")
-    assert config == Settings(misread=config.misread)
+    assert config == Settings(readonly_reason=config.readonly_reason)
     assert problems == [f"config.toml, line 1: {NO_VALUE}"]
 
 
@@ -267,31 +267,32 @@ def test_what_is_no_toml_is_said(tmp_path: Path) -> None:
     ("data", "line"),
     [("readonly = true\n".encode("utf-16"), 1), ('readonly = true\nx = "b\xfcro"\n'.encode("latin-1"), 2)],
 )
-def test_another_encoding_is_said(tmp_path: Path, data: bytes, line: int) -> None:
-    # GIVEN a file in UTF-16, or in an old code page WHEN loaded THEN the sentence names the line, and guards are closed
+def test_non_utf8_file_is_reported(tmp_path: Path, data: bytes, line: int) -> None:
+    # GIVEN a UTF-16 or Latin-1 file WHEN loaded THEN the message names the line, and changes are refused
     path = tmp_path / "config.toml"
     path.write_bytes(data)
     config, problems = load(path, {})
-    assert str(problems[0]) == f"{path}, line {line}: It is not UTF-8; save it as UTF-8."
-    assert config.misread
+    assert str(problems[0]) == f"{path}, line {line}: Invalid UTF-8; save the file as UTF-8."
+    assert config.readonly_reason
 
 
-def test_what_cannot_be_read_closes_the_guards(tmp_path: Path) -> None:
-    # GIVEN a folder where the file should be, a link to nothing, and a name that was given for no file
+def test_unreadable_file_fails_closed(tmp_path: Path) -> None:
+    # GIVEN a directory in place of the file, a dangling symlink, and an explicit path that does not exist
     link, none = tmp_path / "link.toml", tmp_path / "none.toml"
     link.symlink_to(tmp_path / "gone.toml")
     for path, environ, text in (
-        (tmp_path, {}, "cannot be read"),
-        (link, {}, "a link to a file that does not exist"),
-        (none, {"DNET_TUI_CONFIG": str(none)}, f"There is no file {none}."),
+        (tmp_path, {}, "Cannot be read"),
+        (link, {}, "Symlink to a file that does not exist"),
+        (none, {"DNET_TUI_CONFIG": str(none)}, f"File {none} does not exist."),
     ):
-        # WHEN loaded THEN a sentence says so, and nothing is changed
+        # WHEN loaded THEN the problem is reported, and changes are refused
         config, problems = load(path, environ)
         assert text in problems[0].text
-        assert config.misread
+        assert config.readonly_reason
 
 
-def test_alarms_are_set_by_rule(tmp_path: Path) -> None:
+@pytest.mark.parametrize("setting", ["notify", "tell"])
+def test_alarms_are_set_by_rule(tmp_path: Path, setting: str) -> None:
     # GIVEN settings of some rules, one of them wrong
     text = """
 [alarms]
@@ -306,9 +307,9 @@ off = true
 for = "soon"
 tell = ["bell"]
 """
-    config, problems = read(tmp_path, text)
+    config, problems = read(tmp_path, text.replace("tell =", f"{setting} ="))
     rules = {rule.id: rule for rule in config.alarms.rules}
-    # THEN these differ, what is wrong has its default, and all other rules have theirs
+    # THEN the valid settings apply; the invalid one and all other rules have their defaults
     assert (rules["replicas"].wait, rules["replicas"].channels, rules["replicas"].off) == (
         120.0,
         ("command",),
@@ -318,36 +319,44 @@ tell = ["bell"]
     assert (rules["node-down"].wait, rules["node-down"].channels) == (10.0, ("bell",))
     assert rules["quorum"] in RULES
     assert problems == [
-        'config.toml, line 11: alarms.node-down.for: It takes a time such as "30s", "5m" or "1h", not "soon".'
+        'config.toml, line 11: alarms.node-down.for: Expected a duration such as "30s", "5m" or "1h", not "soon".'
     ]
-    assert not config.misread
+    assert not config.readonly_reason
 
 
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ('[alarms.replica]\nfor = "5s"', "alarms.replica: There is no such setting; there are command, replicas, "),
+        ('[alarms.replica]\nfor = "5s"', "alarms.replica: Unknown setting; valid settings are command, replicas, "),
         (
             '[alarms.quorum]\ntell = "bell"',
-            'It takes a list of "bell", "message", "terminal", "command", not "bell".',
+            'Expected a list of "bell", "message", "terminal", "command", not "bell".',
         ),
-        ('[alarms.memory]\nfor = "5s"', "alarms.memory.for: There is no such setting; there are tell, off"),
+        ('[alarms.memory]\nfor = "5s"', "alarms.memory.for: Unknown setting; valid settings are notify, tell, off"),
         ('[alarms.quorum]\ntell = ["mail"]', 'not "mail".'),
-        ('[alarms.quorum]\ntell = ["command"]', "It needs a program above, in [alarms]: command = "),
-        ("[alarms.quorum]\noff = 1", "off: It takes true, or a list of names such as "),
-        ('[alarms]\ncommand = "rm x"', "command: It takes a program and its arguments, such as "),
-        ("alarms = true", "alarms: It is a table: write [alarms]."),
+        ('[alarms.quorum]\ntell = ["command"]', "Requires a program in [alarms]: command = "),
+        ("[alarms.quorum]\noff = 1", "off: Expected true, or a list of names such as "),
+        ('[alarms]\ncommand = "rm x"', "command: Expected a program and its arguments, such as "),
+        ("alarms = true", "alarms: Expected a table: write [alarms]."),
     ],
 )
-def test_a_mistake_in_an_alarm_is_one_sentence(tmp_path: Path, text: str, problem: str) -> None:
+def test_invalid_alarm_setting_is_reported_once(tmp_path: Path, text: str, problem: str) -> None:
     config, problems = read(tmp_path, text)
     assert problem in "".join(problems)
-    # THEN everything rings as if it was not there
+    # THEN all rules keep their defaults
     assert (len(problems), config.alarms.rules) == (1, RULES)
 
 
-def test_variables_outrank_the_file(tmp_path: Path) -> None:
-    # GIVEN a file and variables WHEN loaded THEN the variables hold where they are right
+def test_notify_wins_over_its_older_name(tmp_path: Path) -> None:
+    config, problems = read(tmp_path, '[alarms.quorum]\ntell = []\nnotify = ["bell"]')
+    assert next(rule for rule in config.alarms.rules if rule.id == "quorum").channels == ("bell",)
+    assert problems == [
+        "config.toml, line 2: alarms.quorum.tell: Ignored: this is the older name of notify, which is also set."
+    ]
+
+
+def test_variables_override_the_file(tmp_path: Path) -> None:
+    # GIVEN a file and variables WHEN loaded THEN the valid variables win
     config, problems = read(
         tmp_path,
         'theme = "light"\nfps = 5',
@@ -358,7 +367,7 @@ def test_variables_outrank_the_file(tmp_path: Path) -> None:
         DNET_TUI_MOUSE="off",
     )
     assert (config.theme, config.ascii, config.readonly, config.mouse, config.fps) == ("dark", "yes", True, False, 5)
-    assert problems == ['DNET_TUI_FPS: It takes a number from 1 to 30, not "x".']
+    assert problems == ['DNET_TUI_FPS: Expected a number from 1 to 30, not "x".']
 
 
 @pytest.mark.parametrize(
@@ -371,20 +380,20 @@ def test_variables_outrank_the_file(tmp_path: Path) -> None:
         (
             "DNET_TUI_READONLY",
             "ja",
-            'Changes are refused because of DNET_TUI_READONLY: It takes true or false, not "ja".',
+            'Changes are refused because of DNET_TUI_READONLY: Expected true or false, not "ja".',
         ),
         (
             "DNET_TUI_READ_ONLY",
             "1",
-            "Changes are refused because of DNET_TUI_READ_ONLY: There is no such variable; it is written"
-            " DNET_TUI_READONLY.",
+            "Changes are refused because of DNET_TUI_READ_ONLY: Unknown variable; use DNET_TUI_READONLY.",
         ),
         ("dnet_tui_readonly", "true", True),
         ("DNET_TUI_LOOK", "1", False),
     ],
 )
-def test_the_variable_guards_as_well(tmp_path: Path, name: str, value: str, refused: bool | str) -> None:
-    # GIVEN a variable WHEN loaded THEN it is understood, or closed
+def test_readonly_variable_is_parsed_or_fails_closed(
+    tmp_path: Path, name: str, value: str, refused: bool | str
+) -> None:
     assert load(tmp_path / "config.toml", {name: value})[0].effective_readonly(False) == refused
 
 
@@ -417,7 +426,7 @@ label = "Prod"
 def test_engines_without_a_context_are_marked_by_their_address(
     tmp_path: Path, host: str, marks: ContextSettings
 ) -> None:
-    # GIVEN entries by address WHEN an engine is named by -H or DOCKER_HOST THEN its own holds, else that of default
+    # GIVEN entries by address WHEN -H or DOCKER_HOST names an engine THEN its entry applies, else that of default
     config, problems = read(tmp_path, ADDRESSES)
     assert problems == []
     assert config.marks(resolve(host, None, {}, tmp_path)) == marks
@@ -425,12 +434,12 @@ def test_engines_without_a_context_are_marked_by_their_address(
 
 
 def test_a_context_has_the_guards_of_its_name_and_of_its_address(tmp_path: Path) -> None:
-    # GIVEN a context with an entry, whose engine has one as well WHEN asked THEN both hold
+    # GIVEN entries for both a context and its address THEN both apply
     config, _ = read(tmp_path, ADDRESSES)
     spec = EndpointSpec("tcp://10.0.0.5:2375", "prod")
     assert config.marks(spec) == ContextSettings(readonly=True, label="Prod")
     assert config.marks(EndpointSpec("tcp://10.0.0.7:2375", "other")) == ContextSettings()
-    # AND a name in other letters is no way around them
+    # AND context names are case-insensitive
     assert config.marks(EndpointSpec("tcp://10.0.0.7:2375", "PROD")) == ContextSettings(label="Prod")
 
 
@@ -442,18 +451,20 @@ def test_a_socket_is_marked_by_each_of_its_paths(tmp_path: Path) -> None:
     assert config.marks(EndpointSpec(f"unix://{tmp_path}/run/d.sock")).readonly
 
 
-def test_an_address_that_is_none_is_closed(tmp_path: Path) -> None:
-    # GIVEN a mark for an address that makes no sense WHEN loaded THEN changes are refused: it may be this engine
+def test_invalid_address_fails_closed(tmp_path: Path) -> None:
+    # GIVEN a mark for an invalid address WHEN loaded THEN changes are refused: it may mean this engine
     config, problems = read(tmp_path, '[contexts."tpc://10.0.0.5"]\nmark = "production"')
-    assert problems[0].startswith("config.toml, line 1: contexts.tpc://10.0.0.5: The entry names tpc://10.0.0.5, and ")
-    assert config.misread
+    assert problems[0].startswith(
+        "config.toml, line 1: contexts.tpc://10.0.0.5: The entry specifies tpc://10.0.0.5, but "
+    )
+    assert config.readonly_reason
 
 
 def test_the_sample_changes_nothing(tmp_path: Path) -> None:
     # GIVEN the sample of `dnet-tui config --sample`, copied whole WHEN loaded THEN all is as without a file
     text = SAMPLE.read_text(encoding="utf-8")
     assert read(tmp_path, text) == (Settings(), [])
-    # AND a setting that is written behind it holds
+    # AND a setting appended to it applies
     assert read(tmp_path, f"{text}readonly = true\n") == (Settings(readonly=True), [])
 
 
@@ -463,7 +474,7 @@ def test_the_sample_shows_every_setting(tmp_path: Path) -> None:
     assert (problems, keymap_of(config)[1]) == ([], [])
     # AND those above the tables are the defaults, and none is missing
     table = tomllib.loads(settings_of_sample())
-    names = {field.name for field in fields(Settings)} - {"misread"}
+    names = {field.name for field in fields(Settings)} - {"readonly_reason"}
     assert table.keys() == names
     assert (
         replace(config, contexts={}, keys={}, nodes={}, aliases={}, columns={}, commands={}, alarms=Settings().alarms)
@@ -479,7 +490,7 @@ def test_the_example_names_every_alarm_rule() -> None:
     assert [name.strip() for name in listed.split(",")] == [rule.id for rule in RULES]
 
 
-def test_the_example_of_the_manual_is_right(tmp_path: Path) -> None:
+def test_example_in_the_manual_is_valid(tmp_path: Path) -> None:
     text = (Path(__file__).parents[2] / "docs" / "configuration.md").read_text(encoding="utf-8")
     config, problems = read(tmp_path, text.partition("```toml\n")[2].partition("```")[0])
     assert (problems, keymap_of(config)[1]) == ([], [])
@@ -515,7 +526,7 @@ _VALUES = st.recursive(
         max_size=5,
     )
 )
-def test_no_table_raises(table: dict[str, object]) -> None:
+def test_arbitrary_tables_never_raise(table: dict[str, object]) -> None:
     # GIVEN any table that TOML may give WHEN read THEN there is always a configuration
     from tui.config import _SettingsReader
 

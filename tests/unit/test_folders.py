@@ -16,20 +16,20 @@ ACCOUNT = pwd.getpwuid(os.getuid()).pw_dir
 
 
 @pytest.mark.parametrize("environ", [{}, {"HOME": ""}, {"HOME": "h"}])
-def test_without_home_the_account_says_it(environ: dict[str, str]) -> None:
+def test_home_falls_back_to_the_passwd_entry(environ: dict[str, str]) -> None:
     # WHEN a systemd unit starts us, THEN its files are those of a login
     assert folders.home(environ) == ACCOUNT
     assert folders.config_file(environ) == f"{ACCOUNT}/.config/dnet-tui/config.toml"
     assert folders.state(environ) == f"{ACCOUNT}/.local/state/dnet-tui"
 
 
-def test_without_an_account_it_is_the_root(monkeypatch: pytest.MonkeyPatch) -> None:
-    # GIVEN a user who is in no list
+def test_home_is_the_root_directory_without_a_passwd_entry(monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a user without a passwd entry
     def nobody(_: int) -> None:
         raise KeyError
 
     monkeypatch.setattr(pwd, "getpwuid", nobody)
-    # WHEN asked, THEN there is a folder, and none that is called ~
+    # THEN the paths are absolute, with no literal ~
     assert folders.home({}) == "/"
     assert folders.expand("~/key", {}) == "/key"
     assert folders.state({}) == "/.local/state/dnet-tui"
@@ -39,36 +39,33 @@ def test_without_an_account_it_is_the_root(monkeypatch: pytest.MonkeyPatch) -> N
     ("state", "folder"), [("/s", "/s/dnet-tui"), ("s", "/h/.local/state/dnet-tui"), ("", "/h/.local/state/dnet-tui")]
 )
 def test_a_relative_folder_is_ignored(state: str, folder: str) -> None:
-    # WHEN the folder is asked for, THEN XDG's rules hold
     assert folders.state({"HOME": "/h", "XDG_STATE_HOME": state}) == folder
 
 
-def test_the_configuration_is_where_it_belongs() -> None:
-    # GIVEN the environment WHEN the path is asked for THEN XDG's rules hold, and the variable outranks them
+def test_config_path_follows_xdg_and_the_override() -> None:
     assert folders.config_file({"XDG_CONFIG_HOME": "/c", "HOME": "/h"}) == "/c/dnet-tui/config.toml"
     assert folders.config_file({"XDG_CONFIG_HOME": "c", "HOME": "/h"}) == "/h/.config/dnet-tui/config.toml"
     assert folders.config_file({"DNET_TUI_CONFIG": "/x.toml", "HOME": "/h"}) == "/x.toml"
     assert folders.config_file({"DNET_TUI_CONFIG": "~/x.toml", "HOME": "/h"}) == "/h/x.toml"
 
 
-def test_home_is_written_short(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_home_is_abbreviated(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a home WHEN paths are written THEN only those below it are shortened
     monkeypatch.setenv("HOME", "/home/ops")
     assert [folders.abbreviate(path) for path in ("/home/ops/a", "/home/opsy/a", "/a")] == ["~/a", "/home/opsy/a", "/a"]
 
 
-def test_nobody_else_asks_for_home() -> None:
-    # GIVEN the sources WHEN searched THEN one module says where home is
+def test_only_the_folders_module_looks_up_home() -> None:
     root = Path(__file__).parents[2]
-    words = ("expanduser", "Path.home(", 'get("HOME"', '"XDG_STATE_HOME"', '"XDG_CONFIG_HOME"')
-    found = {
+    patterns = ("expanduser", "Path.home(", 'get("HOME"', '"XDG_STATE_HOME"', '"XDG_CONFIG_HOME"')
+    modules = {
         str(path.relative_to(root))
         for package in ("backends", "tui")
         for path in (root / package).rglob("*.py")
         if "fake" not in path.parts
-        if any(word in path.read_text(encoding="utf-8") for word in words)
+        if any(pattern in path.read_text(encoding="utf-8") for pattern in patterns)
     }
-    assert found == {"backends/folders.py"}
+    assert modules == {"backends/folders.py"}
 
 
 def test_a_program_without_home_and_account_starts(tmp_path: Path) -> None:

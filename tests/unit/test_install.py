@@ -34,29 +34,29 @@ def installed(wheel: Path, tmp_path: Path) -> Path:
     return tmp_path / "packages"
 
 
-def start(installed: Path, *words: str, **environ: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-Pvc", _COMMAND, installed, *words]
+def start(installed: Path, *args: str, **environ: str) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-Pvc", _COMMAND, installed, *args]
     done = subprocess.run(command, env={"HOME": os.environ["HOME"], **environ}, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr[-2000:]
     return done
 
 
 def compiled(done: subprocess.CompletedProcess[str], installed: Path) -> list[str]:
-    """Our modules that a start with ``-v`` made from their sources."""
+    """Returns our modules that a run with ``-v`` compiled from source."""
     prefix = f"# code object from {installed}/"
     return [line.removeprefix(prefix) for line in done.stderr.splitlines() if line.startswith(prefix)]
 
 
 def test_the_wheel_has_every_file_of_the_program(wheel: Path) -> None:
     names = set(zipfile.ZipFile(wheel).namelist())
-    found = (path for package in ("tui", "backends") for path in (ROOT / package).rglob("*.*"))
-    ours = {str(path.relative_to(ROOT)) for path in found if "__pycache__" not in path.parts}
+    paths = (path for package in ("tui", "backends") for path in (ROOT / package).rglob("*.*"))
+    ours = {str(path.relative_to(ROOT)) for path in paths if "__pycache__" not in path.parts}
     assert {name for name in names if ".dist-info/" not in name} == ours | {"dnet_tui.py"}
     assert f"dnet_tui-{VERSION}.dist-info/licenses/LICENSE" in names
 
 
 @pytest.mark.parametrize("file", ["{}/__init__.py", "{}.py", "{}/cli.py"])
-def test_folders_of_our_names_on_pythonpath_break_nothing(installed: Path, tmp_path: Path, file: str) -> None:
+def test_same_named_packages_on_pythonpath_are_ignored(installed: Path, tmp_path: Path, file: str) -> None:
     for package in ("tui", "backends"):
         path = tmp_path / "theirs" / file.format(package)
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -97,7 +97,7 @@ def test_help_names_the_configuration_file(installed: Path) -> None:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the self-contained build is for Linux")
 @pytest.mark.parametrize(
-    ("machine", "mode", "said"),
+    ("machine", "mode", "message"),
     [
         ("", None, "unpack the whole tarball"),
         ("vax", 0o755, "this build is for Linux vax"),
@@ -106,24 +106,25 @@ def test_help_names_the_configuration_file(installed: Path) -> None:
         ("", 0o755, "does not start here: forbidden by policy"),
     ],
 )
-def test_the_launcher_says_why_it_cannot_start(tmp_path: Path, machine: str, mode: int | None, said: str) -> None:
+def test_launcher_explains_why_it_cannot_start(tmp_path: Path, machine: str, mode: int | None, message: str) -> None:
     text = (ROOT / "scripts/package/launcher.sh").read_text()
     (tmp_path / "start").write_text(text.replace("@MACHINE@", machine or platform.machine()).replace("@GLIBC@", "9.9"))
     if mode is not None:
         (tmp_path / "python/bin").mkdir(parents=True)
-        loader = "version GLIBC_9.9 not found" if "glibc" in said else "forbidden by policy"
+        loader = "version GLIBC_9.9 not found" if "glibc" in message else "forbidden by policy"
         (tmp_path / "python/bin/dnet-tui").write_text(f"#!/bin/sh\necho {loader} >&2; exit 1\n")
         (tmp_path / "python/bin/dnet-tui").chmod(mode)
     done, checked = (
-        subprocess.run(["sh", tmp_path / "start", word], capture_output=True, text=True) for word in ("ps", "check")
+        subprocess.run(["sh", tmp_path / "start", command], capture_output=True, text=True)
+        for command in ("ps", "check")
     )
     assert (done.returncode, done.stderr.count("\n")) == (1, 1)
-    assert said in done.stderr
+    assert message in done.stderr
     assert (checked.returncode, checked.stdout) == (3, f"UNKNOWN {done.stderr}")
 
 
 @pytest.mark.parametrize("words", ["man", "completion bash", "--help", "ps --help", "--version"])
-def test_text_that_cannot_be_written_is_no_crash(words: str) -> None:
+def test_output_write_errors_do_not_crash(words: str) -> None:
     command = [sys.executable, "-m", "dnet_tui", *words.split()]
     reading, closed = os.pipe()
     os.close(reading)
@@ -135,5 +136,5 @@ def test_text_that_cannot_be_written_is_no_crash(words: str) -> None:
             done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)
         assert (done.returncode, done.stderr) == (
             1,
-            "dnet-tui: the output cannot be written: No space left on device\n",
+            "dnet-tui: cannot write the output: No space left on device\n",
         )

@@ -1,4 +1,4 @@
-"""In its image, dnet-tui never takes its own container for the host. ``tests/package`` tries the real image."""
+"""In its image, dnet-tui never mistakes its container for the host. ``tests/package`` tests the real image."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from backends.fake import FakeServer, ThreadedFakeServer
 from backends.forwards import Forwards
 from backends.local_machine import LocalMachine
 from backends.model import Key, Kind
-from backends.own_container import Part
+from backends.own_container import HostResource
 from backends.routes import RouteCache
 from backends.swarm import SwarmCluster, open_swarm
 from backends.transport.local import explain
@@ -30,20 +30,20 @@ from tui.actions.line.paths import is_local_engine
 async def cluster(monkeypatch: pytest.MonkeyPatch, tmp_path) -> AsyncIterator[SwarmCluster]:
     """A swarm whose manager has our host name, as under ``docker run --hostname``."""
     async with FakeServer("quiet") as server:
-        made = open_swarm(
+        opened = open_swarm(
             resolve(f"unix://{server.socket_path}", None, {}, tmp_path), engine_for=SdkEngine, reach=False
         )
-        await made.start()
+        await opened.start()
         async with asyncio.timeout(60):
-            while made.snapshot.engine is None or not made.snapshot.nodes:
+            while opened.snapshot.engine is None or not opened.snapshot.nodes:
                 await asyncio.sleep(0.01)
-        monkeypatch.setattr(swarm, "gethostname", lambda: made.snapshot.engine.name)
-        yield made
-        await made.aclose()
+        monkeypatch.setattr(swarm, "gethostname", lambda: opened.snapshot.engine.name)
+        yield opened
+        await opened.aclose()
 
 
 def test_nothing_is_missing_outside_the_image() -> None:
-    assert {own_container.hint(part) for part in Part} == {""}
+    assert {own_container.hint(part) for part in HostResource} == {""}
 
 
 @pytest.mark.parametrize("parts", ["nothing", "image socket network home ssh"])
@@ -75,9 +75,9 @@ async def test_commands_run_on_the_host(cluster: SwarmCluster, monkeypatch) -> N
 @pytest.mark.parametrize(("parts", "read"), [("image socket", False), ("image socket network", True)])
 async def test_routes_need_the_host_s_network(cluster: SwarmCluster, monkeypatch, parts: str, read: bool) -> None:
     monkeypatch.setenv("DNET_TUI_CONTAINER", parts)
-    found = await RouteCache(cluster, host=swarm.gethostname).fetch()
-    assert bool(found.machines) == read
-    assert any("add --network host to docker run" in why for _, why in found.missing) != read
+    routes = await RouteCache(cluster, host=swarm.gethostname).fetch()
+    assert bool(routes.machines) == read
+    assert any("add --network host to docker run" in why for _, why in routes.missing) != read
 
 
 async def test_no_port_is_forwarded_to_the_container_s_loopback(cluster: SwarmCluster, monkeypatch) -> None:
@@ -127,7 +127,7 @@ def test_scripts_need_a_yes_without_the_configuration(tmp_path) -> None:
         )
         return done.returncode, "cannot see your configuration" in done.stderr
 
-    with ThreadedFakeServer("demo") as server:
+    with ThreadedFakeServer("quiet") as server:
         for line in ("do -- docker volume create a", "exec toolbox -- true", "forward toolbox 80", "cp a toolbox:/a"):
             assert run(line) == (2, True)
         assert run("exec --yes toolbox -- true") == (0, True)
@@ -147,14 +147,16 @@ def run_script(name: str, tmp_path: Path, programs: dict[str, str], **variables:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the image is for Linux")
 @pytest.mark.parametrize(("mount_point", "missing"), [("/", True), ("$HOME", False)])
-def test_the_entrypoint_tells_whether_the_configuration_came(tmp_path: Path, mount_point: str, missing: bool) -> None:
+def test_entrypoint_detects_whether_the_configuration_is_mounted(
+    tmp_path: Path, mount_point: str, missing: bool
+) -> None:
     rule = f"{sys.executable} -c 'from backends import own_container; print(own_container.config_missing())'"
     assert run_script("entrypoint.sh", tmp_path, {"findmnt": f"echo {mount_point}", "dnet-tui": rule}) == f"{missing}\n"
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the image is for Linux")
 @pytest.mark.parametrize("exists", [True, False])
-def test_the_script_says_when_there_is_no_configuration(tmp_path: Path, exists: bool) -> None:
+def test_script_sets_no_config_without_a_configuration(tmp_path: Path, exists: bool) -> None:
     if exists:
         (tmp_path / ".config/dnet-tui").mkdir(parents=True)
     assert ("-e DNET_TUI_NO_CONFIG=1" in run_script("in-docker.sh", tmp_path, {"docker": 'echo "$@"'})) != exists

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.change.cli.secrets import lacks_secret, without_secret
+from backends.change.cli.secrets import has_redacted_secret, without_secret
 from backends.change.line import parse_words, redacted_line
 from backends.change.request import Request
 from backends.change.steps import ApiCall
@@ -23,8 +23,8 @@ from backends.trace.report import HopResult, TraceHop
 from tui.actions.line.history import is_safe_to_store
 from tui.logfile import LogFile
 
-#: Texts with a place for a secret, and the characters besides letters and digits that it may have there.
-PLACES = [
+#: Templates with a slot for a secret, and the non-alphanumeric characters that the secret may contain.
+TEMPLATES = [
     ("DB_PASSWORD={}", "/@:+=!#%&,;$"),
     ("run with api.key={} and go on", "/@:+!#%&,;$"),
     ("o=username=u,password={},vers=3", "/@:+!#%"),
@@ -104,15 +104,15 @@ def request_of(*words: str) -> Request:
     return request
 
 
-@pytest.mark.parametrize(("place", "characters"), PLACES)
-def test_no_part_of_a_planted_secret_survives(place: str, characters: str) -> None:
-    rng = random.Random(place)
+@pytest.mark.parametrize(("template", "characters"), TEMPLATES)
+def test_no_part_of_a_planted_secret_survives(template: str, characters: str) -> None:
+    rng = random.Random(template)
     for _ in range(25):
         # GIVEN a secret with awkward characters between two markers
         middle = "".join(rng.choices(string.digits + characters * 3, k=rng.randrange(6)))
-        text = place.format(f"LEAK{middle}7KAEL")
+        text = template.format(f"LEAK{middle}7KAEL")
         container = {"Env": [f"A={text}"], "Args": ["-c", text], "Labels": {"a": text}}
-        # WHEN it goes each of the ways out
+        # WHEN it passes through each kind of output
         outputs = [
             redacted_text(text),
             redacted_text(f"Something failed.\n{text}\nTry again."),
@@ -239,8 +239,8 @@ def test_an_argument_is_hidden_as_a_whole() -> None:
 
 @pytest.mark.parametrize("text", ["app --password 'a b'", 'app -Dpassword="a"', "mysql -pa", "pg://u:a/b@h"])
 def test_a_redacted_draft_is_not_sent_with_its_stars(text: str) -> None:
-    assert lacks_secret(without_secret(text, None), None)
-    assert not lacks_secret(text, None)
+    assert has_redacted_secret(without_secret(text, None), None)
+    assert not has_redacted_secret(text, None)
 
 
 def test_a_yaml_block_is_hidden_up_to_the_next_key() -> None:

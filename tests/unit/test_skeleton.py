@@ -1,4 +1,4 @@
-"""The frame drawn before the app: right place, right colours, terminal given back."""
+"""The skeleton frame drawn before the app starts: layout, colours and terminal restoration."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def cells(text: str, width: int, height: int) -> list[str]:
     return ["".join(row).rstrip() for row in rows]
 
 
-def test_its_colours_are_those_of_the_palette() -> None:
+def test_colours_match_the_palette() -> None:
     # GIVEN the tokens it repeats, since the palette itself needs Rich
     for token, (dark, light, dark_index, light_index) in COLOURS.items():
         # THEN they are the same
@@ -58,7 +58,7 @@ def test_its_colours_are_those_of_the_palette() -> None:
         {"TERM": "xterm-256color", "LC_ALL": "en_US.utf8"},
     ],
 )
-def test_it_judges_the_terminal_as_the_app_does(environ: dict[str, str]) -> None:
+def test_terminal_detection_matches_the_app(environ: dict[str, str]) -> None:
     # WHEN both look at the same environment
     ink, choice = _SgrStyler(StartOptions(), environ, {}), detect(environ)
     # THEN they draw alike
@@ -68,36 +68,36 @@ def test_it_judges_the_terminal_as_the_app_does(environ: dict[str, str]) -> None
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36), (160, 48), (200, 60), (40, 10), (20, 5), (3, 2)])
-def test_it_fits_any_size(size: tuple[int, int]) -> None:
+def test_frame_fits_any_size(size: tuple[int, int]) -> None:
     # WHEN it is drawn for a size
     text = frame(parse(["--view", "services"]), *size, UTF8)
     # THEN nothing is put outside
     assert all(int(row) <= size[1] for row in re.findall(r"\x1b\[(\d+);\d+H", text))
 
 
-def test_it_takes_the_theme_of_the_configuration(tmp_path: Path) -> None:
-    # GIVEN a configuration with a theme, and another word of that name in a table
+def test_theme_comes_from_the_configuration(tmp_path: Path) -> None:
+    # GIVEN a configuration with a theme, and a key of the same name in a table
     file = tmp_path / "config.toml"
     file.write_text('# mine\ntheme = "light"  # at noon\nascii = true\n\n[contexts.prod]\ntheme = "no"\n')
-    # WHEN the skeleton looks, THEN it finds what it needs; the environment outranks it
-    found = read_appearance({"DNET_TUI_CONFIG": str(file)})
-    assert (found["theme"], found["ascii"]) == ("light", "true")
+    # WHEN it is read, THEN the top-level settings are used, and the environment overrides them
+    appearance = read_appearance({"DNET_TUI_CONFIG": str(file)})
+    assert (appearance["theme"], appearance["ascii"]) == ("light", "true")
     assert read_appearance({"DNET_TUI_CONFIG": str(file), "DNET_TUI_THEME": "dark"})["theme"] == "dark"
     assert read_appearance({"DNET_TUI_CONFIG": str(tmp_path / "none")})["theme"] == ""
 
 
-def test_it_shows_the_start_view() -> None:
+def test_frame_shows_the_start_view() -> None:
     # WHEN it is drawn
     rows = cells(frame(parse(["--view", "services", "--context", "prod-eu"]), 120, 36, UTF8), 120, 36)
     # THEN its rows are where the app will have them
-    assert rows[0].startswith(" dnet  asking prod-eu")
+    assert rows[0].startswith(" dnet  contacting prod-eu")
     assert rows[0].endswith("◐ connecting")
     assert "3 Services" in rows[1]
     assert rows[2].startswith("━━ Services ━")
     assert rows[35].endswith(": command  ? help")
 
 
-def test_what_was_typed_cannot_reach_the_terminal() -> None:
+def test_escape_sequences_in_arguments_are_not_written() -> None:
     # GIVEN a host with an escape sequence in it
     text = frame(parse(["-H", "unix:///\x1b]0;pwned\x07"]), 80, 24, UTF8)
     # THEN it is not written
@@ -105,7 +105,7 @@ def test_what_was_typed_cannot_reach_the_terminal() -> None:
     assert "\x07" not in text
 
 
-def test_the_terminal_is_given_back_as_it_was(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_terminal_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a terminal
     import termios
 
@@ -128,7 +128,7 @@ def test_the_terminal_is_given_back_as_it_was(monkeypatch: pytest.MonkeyPatch) -
         assert not quiet[3] & termios.ECHO
         assert not quiet[0] & termios.IXON
         assert termios.tcgetattr(0) == before
-        # A terminal hands on what was written in pieces, and may still be busy with the first.
+        # The pty may deliver the output in several reads.
         shown = b""
         while b"\x1b[?25h" not in shown:
             shown += os.read(master, 65536)

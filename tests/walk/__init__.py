@@ -1,1 +1,1 @@
-"""Walks: the program in a real terminal, typed at and read as a person would."""
+"""Walks: end-to-end tests that drive the program in a real terminal, as a user would."""

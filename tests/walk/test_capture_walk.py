@@ -1,4 +1,4 @@
-"""Packets between containers on two nodes of a real swarm, as scripts read them."""
+"""Headless packet capture between containers on two nodes of a real swarm."""
 
 from __future__ import annotations
 
@@ -15,39 +15,39 @@ from tests.lab.lab import Lab
 pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
 _CALL = "exec 3<>/dev/tcp/{}/80; printf 'GET /cart HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3"
-#: Each call ends: one that is cut in the middle would wait for its answer, and no other would connect.
+#: Each request has a timeout: one that is cut off would wait for its response and block all later ones.
 _CALLS = 'while sleep 0.2; do timeout 2 bash -c "$0"; done'
 
 
-def _until(lines: IO[str], **wanted: str) -> dict[str, object]:
-    """Returns the first packet of which all that is true."""
+def _until(lines: IO[str], **fields: str) -> dict[str, object]:
+    """Returns the first packet that has all the given field values."""
     for text in lines:
         packet: dict[str, object] = json.loads(text)
-        if wanted.items() <= packet.items():
+        if fields.items() <= packet.items():
             return packet
-    raise AssertionError(f"the capture ended without {wanted}")
+    raise AssertionError(f"the capture ended without {fields}")
 
 
-def test_both_ends_tell_what_arrived_and_what_was_lost_between_them(lab: Lab) -> None:
+def test_capture_reports_delivered_and_lost_packets(lab: Lab) -> None:
     # GIVEN db calls a replica of web on another node
-    node = next(one for one in lab.engines if one.containers_of("db"))
-    other = next(one for one in lab.engines if one is not node and one.containers_of("web"))
-    box, web = node.containers_of("db")[0], other.containers_of("web")[0]
+    node = next(engine for engine in lab.engines if engine.containers_of("db"))
+    other = next(engine for engine in lab.engines if engine is not node and engine.containers_of("web"))
+    client, web = node.containers_of("db")[0], other.containers_of("web")[0]
     address = other.docker("inspect", "-f", "{{.NetworkSettings.Networks.labnet.IPAddress}}", web).strip()
-    # Replicas that an earlier test has just made anew may not be reached yet.
+    # Replicas that an earlier test has just recreated may not be reachable yet.
     reached = f"until timeout 2 bash -c ': 3<>/dev/tcp/{address}/80'; do sleep 0.2; done"
-    node.docker("exec", box, "bash", "-c", reached, timeout=120)
+    node.docker("exec", client, "bash", "-c", reached, timeout=120)
     command = ["timeout", "90", sys.executable, "-m", "tui.cli", "capture", "db", "web", "--port", "80", "--json"]
     with subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.PIPE, text=True) as capture:
         assert capture.stdout is not None
-        node.docker("exec", "-d", box, "timeout", "40", "bash", "-c", _CALLS, _CALL.format(address))
-        found = _until(capture.stdout, what="data", text="GET /cart", arrived="yes")
-        assert (found["from"], found["to_address"], found["to_port"]) == ("db.1", address, 80)
-        # WHEN the way between the nodes is cut for overlays only, THEN what db sends is lost
+        node.docker("exec", "-d", client, "timeout", "40", "bash", "-c", _CALLS, _CALL.format(address))
+        packet = _until(capture.stdout, what="data", text="GET /cart", arrived="yes")
+        assert (packet["from"], packet["to_address"], packet["to_port"]) == ("db.1", address, 80)
+        # WHEN VXLAN traffic between the nodes is dropped THEN db's packets are reported as lost
         drop = ("PREROUTING", "-p", "udp", "--dport", "4789", "-s", node.address, "-j", "DROP")
         other.run("iptables", "-t", "raw", "-I", *drop)
         try:
             _until(capture.stdout, what="connect", arrived="lost")
         finally:
             other.run("iptables", "-t", "raw", "-D", *drop)
-    assert capture.returncode == 141  # nobody reads any more
+    assert capture.returncode == 141  # SIGPIPE: stdout was closed

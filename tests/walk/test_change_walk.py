@@ -1,4 +1,4 @@
-"""The walk that changes things: on the manager of a real swarm, at 80x24, by keys and by pasted lines."""
+"""Changes on the manager of a real swarm at 80x24, by keys and by pasted commands."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def state(tmp_path: Path) -> Path:
 def app(lab: Lab, state: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the services shown."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     program = f"cd {ROOT} && XDG_STATE_HOME={state} exec {sys.executable} -m tui.cli -v services"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
@@ -39,44 +39,44 @@ def app(lab: Lab, state: Path) -> Iterator[Tmux]:
 
 @pytest.fixture
 def hello(lab: Lab) -> Iterator[str]:
-    """A service of this walk's own."""
+    """A temporary service with two replicas."""
     lab.manager.docker("service", "create", "--name", "hello", "--replicas", "2", "lab/box:1", "sleep", "10000")
     yield "hello"
     lab.manager.docker("service", "rm", "hello")
 
 
-def inside(lab: Lab, *command: str) -> str:
+def run_on_manager(lab: Lab, *command: str) -> str:
     """Output of a command in the manager's own namespaces, where the program runs."""
     return subprocess.run(lab.manager.enter(list(command)), capture_output=True, text=True, check=True).stdout
 
 
-def line(app: Tmux, text: str) -> None:
-    """Types a line at ``:`` and waits until it stands there."""
+def type_command(app: Tmux, text: str) -> None:
+    """Opens the ``:`` prompt and types a command without running it."""
     app.keys(":")
-    app.wait("enter runs")
+    app.wait("enter run")
     app.type(text)
 
 
-def on_row(app: Tmux, name: str) -> None:
+def select_row(app: Tmux, name: str) -> None:
     """Puts the cursor on a service."""
-    line(app, f"svc {name}")
+    type_command(app, f"svc {name}")
     app.keys("Enter")
     app.until(lambda screen: bool(re.search(rf"^▌ {name}\b", screen, re.M)), f"the cursor on {name}")
 
 
-def test_a_service_is_scaled_by_a_key_up_at_once_and_down_after_one_question(app: Tmux, hello: str) -> None:
+def test_scale_up_needs_no_confirmation_and_scale_down_does(app: Tmux, hello: str) -> None:
     # GIVEN the cursor on a service with two replicas
-    on_row(app, hello)
+    select_row(app, hello)
     # WHEN it is scaled up
     app.keys("s")
     app.wait("Scale hello")
     app.type("3")
-    # THEN what it would do is said before, and done without a question
+    # THEN the effect is previewed, and applied without confirmation
     app.wait("+1 task; nothing restarts")
-    app.wait("room      3 nodes")
+    app.wait("capacity  3 nodes")
     app.keys("Enter")
     app.wait("hello scaled from 2 to 3 in")
-    # WHEN it is scaled down THEN one line asks first
+    # WHEN it is scaled down THEN a one-line confirmation comes first
     app.keys("s")
     app.wait("Scale hello")
     app.type("1")
@@ -86,12 +86,12 @@ def test_a_service_is_scaled_by_a_key_up_at_once_and_down_after_one_question(app
     app.wait("hello scaled from 3 to 1 in")
 
 
-def test_a_pasted_line_makes_a_service_and_its_plan_removes_it(lab: Lab, app: Tmux, state: Path) -> None:
-    # GIVEN a line with a port that is taken THEN the holder is named, with a free port
-    line(app, "sudo docker service create --name pasted -p 8080:80 lab/box:1")
+def test_pasted_command_creates_service_and_rm_shows_a_plan(lab: Lab, app: Tmux, state: Path) -> None:
+    # GIVEN a command with a port that is in use THEN the service that publishes it is named
+    type_command(app, "sudo docker service create --name pasted -p 8080:80 lab/box:1")
     app.wait("8080 is published by web")
     app.keys("C-u")
-    # WHEN the line is right
+    # WHEN the command is valid
     app.type("docker service create --name pasted -d -e DB_PASSWORD=hunter2 -p 8001:80 lab/box:1 sleep 10000")
     app.wait("Publishes port 8001/tcp")
     app.keys("Enter")
@@ -100,31 +100,31 @@ def test_a_pasted_line_makes_a_service_and_its_plan_removes_it(lab: Lab, app: Tm
     assert "pasted" in lab.manager.docker("service", "ls", "--format", "{{.Name}}")
     app.until(lambda _: "pasted" in app.listed(), "it in the list")
     # WHEN it is removed THEN its plan comes first, with Cancel under the cursor
-    line(app, "rm pasted")
+    type_command(app, "rm pasted")
     app.keys("Enter")
-    app.wait("nothing has been done yet")
+    app.wait("not applied yet")
     app.answer("Enter")
     app.wait("cancelled, nothing was sent")
-    line(app, "rm pasted")
+    type_command(app, "rm pasted")
     app.keys("Enter")
-    app.wait("nothing has been done yet")
+    app.wait("not applied yet")
     app.answer("Tab", "Enter")
     app.wait("pasted removed")
-    # THEN all of it is in the journal, which only this user reads, without the password
+    # THEN everything is in the journal, which is private and omits the password
     journal = state / "dnet-tui" / "journal.jsonl"
-    mode, text = inside(lab, "stat", "-c", "%a", str(journal)), inside(lab, "cat", str(journal))
+    mode, text = run_on_manager(lab, "stat", "-c", "%a", str(journal)), run_on_manager(lab, "cat", str(journal))
     assert mode.strip() == "600"
     assert "hunter2" not in text
-    endings = {json.loads(row)["outcome"] for row in text.splitlines()}
-    assert {"sent", "done", "cancelled"} <= endings
-    line(app, "journal")
+    outcomes = {json.loads(row)["outcome"] for row in text.splitlines()}
+    assert {"sent", "done", "cancelled"} <= outcomes
+    type_command(app, "journal")
     app.keys("Enter")
     app.wait("docker service rm pasted")
 
 
-def test_a_broken_image_is_seen_failing_and_rolled_back(app: Tmux, hello: str) -> None:
-    on_row(app, hello)
-    # WHEN an image that is nowhere is set
+def test_update_to_missing_image_pauses_and_rolls_back(app: Tmux, hello: str) -> None:
+    select_row(app, hello)
+    # WHEN the image is set to one that does not exist
     app.keys("i")
     app.wait("Image of hello")
     app.keys("C-u")
@@ -133,7 +133,7 @@ def test_a_broken_image_is_seen_failing_and_rolled_back(app: Tmux, hello: str) -
     app.keys("Enter")
     app.wait("Update hello?")
     app.answer("y")
-    # THEN its failure is said with the engine's reason
+    # THEN the failure is shown with the engine's error
     app.wait("The update of hello paused. No such image")
     # WHEN it is rolled back THEN it runs again
     app.keys("C-l")
@@ -142,28 +142,28 @@ def test_a_broken_image_is_seen_failing_and_rolled_back(app: Tmux, hello: str) -
     app.wait("hello rolled back in")
 
 
-def test_a_node_is_drained_after_its_plan(lab: Lab, app: Tmux) -> None:
+def test_drain_shows_a_plan_and_empties_the_node(lab: Lab, app: Tmux) -> None:
     # GIVEN the second node under the cursor
     app.keys("2")
     app.wait("worker2")
     app.keys("G")
     app.until(lambda screen: bool(re.search(r"^▌ worker2\b", screen, re.M)), "the cursor on worker2")
     try:
-        # WHEN its part is asked for and draining chosen
+        # WHEN its availability is set to drain
         app.keys("a")
         app.wait("Availability and role of worker2")
         app.keys("Enter")
-        # THEN the plan says what moves, and nothing is done by enter alone
+        # THEN the plan lists the rescheduled tasks, and enter alone cancels
         app.wait("Drain worker2")
-        app.wait("Moving tasks")
+        app.wait("Rescheduled tasks")
         app.answer("Enter")
         app.wait("cancelled, nothing was sent")
         app.keys("a")
         app.wait("Availability and role of worker2")
         app.keys("Enter")
-        app.wait("Moving tasks")
+        app.wait("Rescheduled tasks")
         app.answer("Tab", "Enter")
-        # THEN it is empty in the end
+        # THEN no task remains on it
         app.wait("worker2 drained in")
         left = lab.manager.docker("node", "ps", "worker2", "-f", "desired-state=running", "-q")
         assert not left.strip()
@@ -171,8 +171,8 @@ def test_a_node_is_drained_after_its_plan(lab: Lab, app: Tmux) -> None:
         lab.manager.docker("node", "update", "--availability", "active", "worker2")
 
 
-def test_a_dry_run_shows_the_requests_and_sends_nothing(lab: Lab, app: Tmux) -> None:
-    line(app, "plan docker service scale web=9")
+def test_dry_run_shows_requests_and_sends_nothing(lab: Lab, app: Tmux) -> None:
+    type_command(app, "plan docker service scale web=9")
     app.keys("Enter")
     app.wait("Dry run: Scale web")
     app.wait("nothing was changed")

@@ -1,4 +1,4 @@
-"""The first walk: dnet-tui on the manager of a real swarm, at 80x24, as a person uses it."""
+"""Basic navigation on the manager of a real swarm, at 80x24."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ ROOT = Path(__file__).parents[2]
 def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, as after a login there."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     program = [sys.executable, "-m", "tui.cli", "--log-file", str(tmp_path / "log")]
     command = lab.manager.enter(["sh", "-c", f"cd {ROOT} && exec {' '.join(program)}"])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
@@ -30,7 +30,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
         yield tmux
 
 
-def test_the_three_nodes_are_there(lab: Lab, app: Tmux) -> None:
+def test_all_nodes_are_listed_as_ready(lab: Lab, app: Tmux) -> None:
     # WHEN the nodes are opened
     app.keys("2")
     # THEN all three of the swarm are listed, ready
@@ -39,7 +39,7 @@ def test_the_three_nodes_are_there(lab: Lab, app: Tmux) -> None:
     app.until(lambda screen: len(re.findall(r"● ready", screen)) >= 3, "three ready nodes")
 
 
-def test_a_service_scaled_from_outside_changes_within_a_second(lab: Lab, app: Tmux) -> None:
+def test_external_scaling_updates_the_service_list(lab: Lab, app: Tmux) -> None:
     # GIVEN the services with web in three replicas
     app.keys("3")
     app.until(lambda screen: bool(re.search(r"\bweb\b.*3/3", screen)), "web 3/3")
@@ -56,7 +56,7 @@ def test_a_service_scaled_from_outside_changes_within_a_second(lab: Lab, app: Tm
     app.until(lambda screen: bool(re.search(r"\bweb\b.*3/3", screen)), "web 3/3")
 
 
-def test_a_container_killed_from_outside_is_in_the_events(lab: Lab, app: Tmux) -> None:
+def test_external_kill_appears_in_events(lab: Lab, app: Tmux) -> None:
     # GIVEN a container of this node
     lab.manager.docker("run", "-d", "--name", "victim", "lab/box:1", "sleep", "1000")
     try:
@@ -64,20 +64,20 @@ def test_a_container_killed_from_outside_is_in_the_events(lab: Lab, app: Tmux) -
         app.wait("victim")
         # WHEN it is killed by the plain docker CLI
         lab.manager.docker("kill", "victim")
-        # THEN its death is told, with the exit code
+        # THEN the die event is shown with the exit code
         app.until(lambda screen: bool(re.search(r"victim.*die.*137", screen)), "victim die exit 137")
     finally:
         lab.manager.docker("rm", "-f", "victim")
 
 
-def test_a_filter_narrows_and_esc_widens_again(app: Tmux) -> None:
+def test_filter_narrows_the_list_and_escape_clears_it(app: Tmux) -> None:
     app.keys("3")
     app.wait("agent")
     # WHEN part of a name is typed
     app.keys("/")
-    app.wait("enter keeps it")
+    app.wait("enter apply")
     app.type("web")
-    # THEN only what has it stays, while it is typed
+    # THEN only matching rows remain, while typing
     app.until(lambda _: "agent" not in app.listed(), "a list without agent")
     assert "web" in app.listed()
     app.keys("Enter", "Escape")
@@ -85,24 +85,24 @@ def test_a_filter_narrows_and_esc_widens_again(app: Tmux) -> None:
     app.until(lambda _: "agent" in app.listed(), "agent back in the list")
 
 
-def test_from_a_stack_down_to_a_container(lab: Lab, app: Tmux) -> None:
+def test_drill_down_from_stack_to_container(lab: Lab, app: Tmux) -> None:
     # GIVEN the stacks
     app.keys("7")
     app.wait("▌ shop")
-    # WHEN one goes in step by step
+    # WHEN the stack and then a service are opened
     app.keys("Enter")
     app.wait("shop_api")
     app.keys("/")
-    app.wait("enter keeps it")
+    app.wait("enter apply")
     app.type("api")
     app.until(lambda _: "shop_worker" not in app.listed(), "a list without shop_worker")
     app.keys("Enter", "Enter")
     # THEN the tasks of the service are there
     app.wait("› tasks")
     app.wait("running")
-    # WHEN one of this node is gone into
+    # WHEN a task on this node is opened
     app.keys("/")
-    app.wait("enter keeps it")
+    app.wait("enter apply")
     app.type(f"node={lab.manager.name}")
     app.keys("Enter")
     app.until(lambda _: lab.manager.name in app.listed(), "a task of the manager")
@@ -110,26 +110,26 @@ def test_from_a_stack_down_to_a_container(lab: Lab, app: Tmux) -> None:
     # THEN its container is described
     app.wait("belongs to shop_api slot 1")
     app.wait("stack shop")
-    # AND the way back leads to the stack
+    # AND escape leads back to the stack
     app.keys("Escape", "Escape", "Escape")
     app.gone("› tasks")
     app.wait("shop_api")
 
 
-def test_a_shell_in_a_local_container_answers_and_nano_saves(lab: Lab, app: Tmux) -> None:
+def test_local_container_shell_resizes_and_runs_nano(lab: Lab, app: Tmux) -> None:
     # GIVEN the local container under the cursor
     app.keys("6")
     app.keys("/")
-    app.wait("enter keeps it")
+    app.wait("enter apply")
     app.type("localbox")
     app.keys("Enter")
     app.until(lambda _: "localbox" in app.listed() and "agent" not in app.listed(), "localbox alone")
     # WHEN a shell is opened
     app.keys("x")
-    app.wait("exit or ctrl+] returns")
+    app.wait("exit or ctrl+] to return")
     app.type("echo sum $((40+2))")
     app.keys("Enter")
-    # THEN it answers
+    # THEN it responds
     app.wait("sum 42")
     # AND knows the size of the window, also after a change
     app.type("stty size")
@@ -158,30 +158,30 @@ def test_a_shell_in_a_local_container_answers_and_nano_saves(lab: Lab, app: Tmux
     # WHEN the shell is left
     app.type("exit")
     app.keys("Enter")
-    # THEN the app is back as it was, and the events of meanwhile are there
+    # THEN the app is restored, with the events that occurred in between
     app.wait("Containers")
     app.wait("localbox")
     app.keys("9")
     app.wait("meanwhile")
 
 
-def test_a_container_without_a_shell_gets_a_sentence(app: Tmux) -> None:
+def test_container_without_a_shell_shows_a_message(app: Tmux) -> None:
     # GIVEN a container of an image with nothing but one program
     app.keys("6")
     app.keys("/")
-    app.wait("enter keeps it")
+    app.wait("enter apply")
     app.type("agent")
     app.keys("Enter")
     app.until(lambda _: "agent" in app.listed() and "localbox" not in app.listed(), "agent alone")
-    # WHEN a shell is asked for
+    # WHEN a shell is requested
     app.keys("x")
-    # THEN a sentence says that there is none; the screen was not given away
+    # THEN a message is shown, and the terminal is not handed over
     app.wait("shell")
-    assert "returns" not in app.screen()
+    assert "to return" not in app.screen()
 
 
-def test_it_leaves_the_terminal_as_it_was(lab: Lab, app: Tmux) -> None:
-    # WHEN it is left
+def test_quit_restores_the_terminal(lab: Lab, app: Tmux) -> None:
+    # WHEN the user quits
     app.keys(":")
     app.type("q")
     app.keys("Enter")

@@ -1,4 +1,4 @@
-"""Configs and secrets walked on the manager of a real swarm: one edited, its service moved over, one made and used."""
+"""Configs and secrets on a real swarm: edit a config and update its service, then create and use a secret."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ ps axeww > "${{0%/*}}/processes"
 
 @pytest.fixture
 def reader(lab: Lab) -> Iterator[str]:
-    """A service with a config; both and what comes of them are gone afterwards."""
+    """A service with a config; removes both, and the objects that the test creates."""
     lab.manager.docker("config", "create", "greeting", "-", stdin="hello\n")
-    place = "source=greeting,target=/greeting,uid=7,mode=0400"
-    options = ("--name", "reader", "--config", place, "--constraint", "node.role==manager")
+    reference = "source=greeting,target=/greeting,uid=7,mode=0400"
+    options = ("--name", "reader", "--config", reference, "--constraint", "node.role==manager")
     lab.manager.docker("service", "create", "-q", *options, "lab/box:1", "sleep", "9999")
     yield "reader"
     lab.manager.docker("service", "rm", "reader")
     for noun, names in (("config", ("greeting", "greeting_v2")), ("secret", ("pw",))):
-        there = lab.manager.docker(noun, "ls", "--format", "{{.Name}}").split()
-        for name in set(names) & set(there):
+        existing = lab.manager.docker(noun, "ls", "--format", "{{.Name}}").split()
+        for name in set(names) & set(existing):
             lab.manager.docker(noun, "rm", name)
 
 
@@ -43,7 +43,7 @@ def reader(lab: Lab) -> Iterator[str]:
 def app(lab: Lab, reader: str, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the configs shown."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     editor = tmp_path / "editor"
     editor.write_text(EDITOR)
     editor.chmod(0o755)
@@ -58,22 +58,22 @@ def app(lab: Lab, reader: str, tmp_path: Path) -> Iterator[Tmux]:
 
 
 def read(lab: Lab, path: str) -> str:
-    """A file with its owner and mode, in the task of the service that runs now."""
+    """Returns a file's owner, mode and content from the service's running task."""
     container = lab.manager.containers_of("reader")[0]
     return lab.manager.docker("exec", container, "sh", "-c", f"stat -c '%u %a' {path}; cat {path}")
 
 
-def test_a_config_is_edited_and_a_secret_is_used(app: Tmux, lab: Lab, tmp_path: Path) -> None:
+def test_edit_config_and_add_secret_without_leaking_it(app: Tmux, lab: Lab, tmp_path: Path) -> None:
     # WHEN a config is edited
     app.keys("E")
-    # THEN its next version is there, and is sent after a question
+    # THEN its next version is shown, and is sent after confirmation
     app.wait("greeting_v2")
     app.wait("bonjour")
     app.keys("C-s")
     app.wait("Create config greeting_v2 and update reader")
     app.answer("Tab", "Enter")
-    # THEN the old one may go once the service has the new one, in the same place
-    app.wait("1 question  A")
+    # THEN the old version can be removed once the service mounts the new one at the same path
+    app.wait("1 pending confirmation (A)")
     app.keys("A")
     app.wait("No service uses greeting.")
     app.answer("Tab", "Enter")
@@ -81,9 +81,9 @@ def test_a_config_is_edited_and_a_secret_is_used(app: Tmux, lab: Lab, tmp_path: 
     assert read(lab, "/greeting") == "7 400\nbonjour\n"
     assert lab.manager.docker("config", "ls", "--format", "{{.Name}}").split() == ["greeting_v2"]
 
-    # WHEN a secret is made in the editor and given to the service
+    # WHEN a secret is written in the editor and added to the service
     app.keys(":")
-    app.wait("enter runs")
+    app.wait("enter run")
     app.type("secrets")
     app.keys("Enter")
     app.wait("Secrets")
@@ -95,11 +95,11 @@ def test_a_config_is_edited_and_a_secret_is_used(app: Tmux, lab: Lab, tmp_path: 
     app.keys("C-s")
     app.wait("▌ pw ")
     app.keys(":")
-    app.wait("enter runs")
+    app.wait("enter run")
     app.type("docker service update --secret-add pw reader")
     app.wait("--secret-add pw reader")
     app.keys("Enter")
-    app.wait("y does it")
+    app.wait("y confirm")
     app.answer("y")
     app.wait("reader updated in ")
     # THEN it is there, without the line break that editors add
@@ -109,6 +109,6 @@ def test_a_config_is_edited_and_a_secret_is_used(app: Tmux, lab: Lab, tmp_path: 
     assert app.ended() == 0
     files = [path for path in tmp_path.rglob("*") if path.is_file()]
     assert {"drawn", "processes", "journal.jsonl"} <= {path.name for path in files}
-    wanted = [SECRET, base64.b64encode(SECRET.encode()).decode().rstrip("=")]
-    assert [path for path in files if any(one in path.read_text(errors="replace") for one in wanted)] == []
+    spellings = [SECRET, base64.b64encode(SECRET.encode()).decode().rstrip("=")]
+    assert [path for path in files if any(spelling in path.read_text(errors="replace") for spelling in spellings)] == []
     assert not list(Path("/dev/shm").glob("dnet-tui-*"))

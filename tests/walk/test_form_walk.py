@@ -1,4 +1,4 @@
-"""Forms walked on the manager of a real swarm at 80x24: a service made, edited beside somebody else, copied."""
+"""Service forms on a real swarm at 80x24: create, edit with a concurrent change, duplicate."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ROOT = Path(__file__).parents[2]
 def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the services shown."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path} exec {sys.executable} -m tui.cli -v services"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
@@ -33,7 +33,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
 
 @pytest.fixture
 def formed(lab: Lab) -> Iterator[str]:
-    """The name of a service of this walk's own, gone afterwards."""
+    """The name of a service that is removed after the test."""
     yield "formed"
     known = lab.manager.docker("service", "ls", "--format", "{{.Name}}").split()
     for name in ("formed", "formed2"):
@@ -43,18 +43,18 @@ def formed(lab: Lab) -> Iterator[str]:
 
 def spec(lab: Lab, name: str) -> dict[str, Any]:
     """The service's spec as it is stored."""
-    found: dict[str, Any] = json.loads(lab.manager.docker("service", "inspect", name))[0]["Spec"]
-    return found
+    stored: dict[str, Any] = json.loads(lab.manager.docker("service", "inspect", name))[0]["Spec"]
+    return stored
 
 
-def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab: Lab, formed: str) -> None:
-    # WHEN a service is made in the form
+def test_create_edit_with_conflict_and_duplicate_a_service(app: Tmux, lab: Lab, formed: str) -> None:
+    # WHEN a service is created in the form
     app.keys("n")
     app.wait("new service › Essentials")
     app.type("lab/box:1")
     app.keys("Tab")
     app.type("web")
-    # THEN a name that is taken is said while it is typed
+    # THEN a name that is in use is flagged while typing
     app.wait("already exists")
     app.keys("C-u")
     app.type(formed)
@@ -76,14 +76,14 @@ def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab
     app.wait("--env-add COLOUR=red")
     lab.manager.docker("service", "update", "-d", "--env-add", "COLOUR=blue", "--label-add", "by=other", formed)
     app.keys("C-s")
-    # THEN both are shown, and nothing was sent over the other's
-    app.wait("was changed meanwhile")
+    # THEN the conflict is shown, and the other change is not overwritten
+    app.wait("was changed while you were editing")
     assert spec(lab, formed)["TaskTemplate"]["ContainerSpec"]["Env"] == ["COLOUR=blue"]
     # WHEN ours is chosen and confirmed
     app.answer("2", "C-s")
     app.wait("Update formed?")
     app.answer("y")
-    # THEN ours is there, and what only the other changed as well
+    # THEN our value is applied, and the other client's unrelated change is kept
     app.until(lambda screen: bool(re.search(rf"^▌ {formed}\b", screen, re.M)), f"the cursor on {formed}")
     now = spec(lab, formed)
     assert now["TaskTemplate"]["ContainerSpec"]["Env"] == ["COLOUR=red"]
@@ -97,6 +97,6 @@ def test_a_service_is_made_edited_beside_somebody_else_and_copied(app: Tmux, lab
     app.wait("--name formed2")
     app.wait("--env COLOUR=red")
     app.keys("C-s")
-    # THEN the copy has what the first one has
+    # THEN the copy has the settings of the original
     app.until(lambda screen: bool(re.search(r"^▌ formed2\b", screen, re.M)), "the cursor on formed2")
     assert spec(lab, "formed2")["TaskTemplate"]["ContainerSpec"]["Env"] == ["COLOUR=red"]

@@ -1,4 +1,4 @@
-"""The second walk: dnet-tui without its screen, on the manager of a real swarm, as scripts use it."""
+"""Headless commands on the manager of a real swarm, as scripts use them."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
 
 
-def argv(lab: Lab, *words: str) -> list[str]:
-    """dnet-tui as root typed it after a login on the manager."""
-    return lab.manager.enter([sys.executable, "-m", "tui.cli", *words], cwd=ROOT)
+def argv(lab: Lab, *args: str) -> list[str]:
+    """Returns the command that runs dnet-tui as root on the manager."""
+    return lab.manager.enter([sys.executable, "-m", "tui.cli", *args], cwd=ROOT)
 
 
-def run(lab: Lab, *words: str, given: bytes = b"") -> subprocess.CompletedProcess[bytes]:
-    return subprocess.run(argv(lab, *words), capture_output=True, input=given, timeout=120)
+def run(lab: Lab, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+    return subprocess.run(argv(lab, *args), capture_output=True, input=stdin, timeout=120)
 
 
-def objects(done: subprocess.CompletedProcess[bytes]) -> list[dict[str, Any]]:
-    return [row for row in map(json.loads, done.stdout.splitlines()) if "unasked" not in row]
+def objects(result: subprocess.CompletedProcess[bytes]) -> list[dict[str, Any]]:
+    return [row for row in map(json.loads, result.stdout.splitlines()) if "unasked" not in row]
 
 
-def test_the_lists_are_those_of_the_swarm(lab: Lab) -> None:
-    # WHEN each list is asked for, THEN what docker made is in it
+def test_list_commands_match_the_swarm(lab: Lab) -> None:
+    # WHEN each list is requested THEN it has the objects that docker created
     assert {row["name"] for row in objects(run(lab, "nodes", "--json"))} == set(lab.nodes)
     services = {row["name"]: (row["running"], row["wanted"]) for row in objects(run(lab, "services", "--json"))}
     assert services["web"] == (3, 3)
@@ -48,7 +48,7 @@ def test_the_lists_are_those_of_the_swarm(lab: Lab) -> None:
     assert ("localbox", "manager1") in {(row["name"], row["node"]) for row in containers}
 
 
-def test_a_failing_service_says_why(lab: Lab) -> None:
+def test_crash_looping_service_is_reported_as_failing(lab: Lab) -> None:
     # GIVEN a service that fails every few seconds; where its engine was restarted it must have failed once more
     end = time.monotonic() + 60
     state = ""
@@ -59,28 +59,28 @@ def test_a_failing_service_says_why(lab: Lab) -> None:
     assert "shop_worker.1" in run(lab, "tasks", "-a", "--filter", "service=shop_worker").stdout.decode()
 
 
-def test_events_come_as_they_happen(lab: Lab) -> None:
-    def happen() -> None:
+def test_events_follow_streams_until_stdout_closes(lab: Lab) -> None:
+    def emit_events() -> None:
         lab.manager.docker("create", "--name", "headless-made", "lab/box:1")
         lab.manager.docker("rm", "-f", "headless-made")
 
-    # GIVEN somebody who follows the events of one container
+    # GIVEN a process that follows the events of one container
     with subprocess.Popen(argv(lab, "events", "--follow", "--json", "-f", "name=headless-made"), stdout=-1) as program:
         assert program.stdout is not None
-        # WHEN it is made by the plain docker CLI, until the stream is there
+        # WHEN the docker CLI creates it repeatedly, until the stream is connected
         end = time.monotonic() + 60
         line = b""
         while not line and time.monotonic() < end:
-            happen()
+            emit_events()
             line = program.stdout.readline() if _readable(program) else b""
             line = b"" if b"unasked" in line else line
-        # WHEN the reader goes, THEN the next event ends it: a signal would reach only what entered the node for us
+        # WHEN stdout is closed THEN the next event ends the process; a signal would only reach nsenter
         program.stdout.close()
-        happen()
+        emit_events()
         assert program.wait(60) == 141
-    # THEN the event was told with its node
-    told = json.loads(line)
-    assert (told["type"], told["node"], told["name"]) == ("container", "manager1", "headless-made")
+    # THEN the event was printed with its node
+    event = json.loads(line)
+    assert (event["type"], event["node"], event["name"]) == ("container", "manager1", "headless-made")
 
 
 def _readable(program: subprocess.Popen[bytes]) -> bool:
@@ -88,17 +88,17 @@ def _readable(program: subprocess.Popen[bytes]) -> bool:
     return bool(select.select([program.stdout], [], [], 2)[0])
 
 
-def test_a_command_passes_everything_through(lab: Lab) -> None:
-    # WHEN a command copies every byte there is, and writes on both streams
-    every = bytes(range(256)) * 4096
+def test_exec_passes_binary_data_and_exit_code(lab: Lab) -> None:
+    # WHEN a command echoes every byte value, and writes to both streams
+    all_bytes = bytes(range(256)) * 4096
     script = "cat; echo to-stderr >&2; exit 9"
-    done = run(lab, "exec", "-i", "localbox", "--", "sh", "-c", script, given=every)
-    # THEN all of it comes back, streams apart, with its exit code
-    assert (done.returncode, done.stdout == every, done.stderr) == (9, True, b"to-stderr\n")
+    result = run(lab, "exec", "-i", "localbox", "--", "sh", "-c", script, stdin=all_bytes)
+    # THEN the output is intact, with separate streams and the exit code
+    assert (result.returncode, result.stdout == all_bytes, result.stderr) == (9, True, b"to-stderr\n")
 
 
 @pytest.mark.parametrize(
-    ("words", "code"),
+    ("args", "code"),
     [
         (["localbox", "--", "true"], 0),
         (["localbox", "--", "no-such-program"], None),  # as docker exec: 126 on 20.10, 127 on current engines
@@ -109,28 +109,28 @@ def test_a_command_passes_everything_through(lab: Lab) -> None:
         (["--readonly", "localbox", "--", "true"], 1),
     ],
 )
-def test_exit_codes(lab: Lab, words: list[str], code: int | None) -> None:
+def test_exit_codes(lab: Lab, args: list[str], code: int | None) -> None:
     missing = 127 if lab.manager.current else 126
-    assert run(lab, "exec", *words).returncode == (missing if code is None else code)
+    assert run(lab, "exec", *args).returncode == (missing if code is None else code)
 
 
-def test_user_folder_and_environment_are_taken(lab: Lab) -> None:
+def test_exec_honours_user_workdir_and_env(lab: Lab) -> None:
     # WHEN a command is run as another user, elsewhere, with more environment
-    words = ["-u", "65534", "-w", "/tmp", "-e", "COLOUR=red", "localbox", "sh", "-c", "id -u; pwd; echo $COLOUR"]
-    # THEN it is
-    assert run(lab, "exec", *words).stdout == b"65534\n/tmp\nred\n"
+    args = ["-u", "65534", "-w", "/tmp", "-e", "COLOUR=red", "localbox", "sh", "-c", "id -u; pwd; echo $COLOUR"]
+    # THEN all three options apply
+    assert run(lab, "exec", *args).stdout == b"65534\n/tmp\nred\n"
 
 
-def test_a_service_and_all_its_replicas(lab: Lab) -> None:
+def test_exec_in_one_or_all_replicas(lab: Lab) -> None:
     # GIVEN the names of web's containers on this node
-    here = {str(row["name"]) for row in objects(run(lab, "ps", "--json", "-f", "service=web"))}
+    local = {str(row["name"]) for row in objects(run(lab, "ps", "--json", "-f", "service=web"))}
     # WHEN a command is run in the service
-    done = run(lab, "exec", "web", "--", "hostname")
-    # THEN one of them answers
-    assert (done.returncode, done.stdout.count(b"\n")) == (0, 1)
-    # WHEN it is run in all, THEN those of this node answer, and the others are named
+    result = run(lab, "exec", "web", "--", "hostname")
+    # THEN it runs in one replica
+    assert (result.returncode, result.stdout.count(b"\n")) == (0, 1)
+    # WHEN it is run in all THEN the local replicas respond, and unreachable ones are reported
     every = run(lab, "exec", "--all", "web", "--json", "--", "hostname")
-    assert {row["name"] for row in objects(every)} >= here
+    assert {row["name"] for row in objects(every)} >= local
     assert every.returncode == (0 if b"unasked" not in every.stdout else 3)
 
 
@@ -138,14 +138,14 @@ def test_a_service_and_all_its_replicas(lab: Lab) -> None:
 def shell(lab: Lab) -> Iterator[Tmux]:
     """A login shell on the manager, in a terminal of 80x24."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     with Tmux(lab.manager.enter(["bash", "--norc"], cwd=ROOT), env={"PS1": "manager> "}) as tmux:
         tmux.wait("manager>")
         yield tmux
 
 
-def test_a_shell_with_nano_at_80x24_and_the_terminal_back(shell: Tmux) -> None:
-    # GIVEN what the terminal is like
+def test_interactive_shell_runs_nano_and_restores_the_terminal(shell: Tmux) -> None:
+    # GIVEN the current terminal settings
     shell.type("stty -g > /tmp/before; clear\n")
     # WHEN a shell is opened by the container's name alone
     shell.type(f"{sys.executable} -m tui.cli exec localbox\n")
@@ -162,5 +162,5 @@ def test_a_shell_with_nano_at_80x24_and_the_terminal_back(shell: Tmux) -> None:
     shell.wait("manager>")
     shell.type("echo code=$?; stty -g | diff - /tmp/before && echo same-terminal\n")
     shell.wait("code=5")
-    # THEN the terminal is as it was found
+    # THEN the terminal settings are restored
     shell.wait("\nsame-terminal")

@@ -1,4 +1,4 @@
-"""The walk to the busiest container: found by screen and script, as docker itself measures it; nothing stays behind."""
+"""Container metrics on a real swarm: they match Docker's, and no collector is left running."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from backends.watcher.program import TITLE
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.walk.tmux import Tmux
@@ -24,30 +25,29 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture
 def busy(lab: Lab) -> Iterator[str]:
-    """A container on the worker that wants a whole core and gets a fifth of one, in slices so short that each second
-    is like the next, also on a busy machine."""
+    """A busy container limited to 20 % of a core, with a short CFS period so that its load is steady."""
     worker = lab.nodes["worker1"]
     loop, limit = "while :; do :; done", ("--cpu-period", "20000", "--cpu-quota", "4000")
-    ident = worker.docker("run", "-d", "--name", "burner", "-m", "20m", *limit, BOX, "sh", "-c", loop).strip()
-    yield ident
-    worker.docker("rm", "-f", ident)
+    container_id = worker.docker("run", "-d", "--name", "burner", "-m", "20m", *limit, BOX, "sh", "-c", loop).strip()
+    yield container_id
+    worker.docker("rm", "-f", container_id)
 
 
-def readers(lab: Lab) -> list[str]:
-    """Nodes on which something of ours runs."""
-    return [name for name, node in lab.nodes.items() if "dnet-tui reads" in node.run("ps", "-eo", "args")]
+def collector_nodes(lab: Lab) -> list[str]:
+    """Returns the nodes on which the metrics collector is running."""
+    return [name for name, node in lab.nodes.items() if TITLE in node.run("ps", "-eo", "args")]
 
 
-def cpu_by_docker(lab: Lab, ident: str) -> float:
+def cpu_by_docker(lab: Lab, container_id: str) -> float:
     """Percent of a core by the engine's counters. ``docker stats`` prints more where a hypervisor steals time: it
     leaves that time out of the whole."""
-    told = lab.nodes["worker1"].api("GET", f"/containers/{ident}/stats?stream=false")
-    used = told["cpu_stats"]["cpu_usage"]["total_usage"] - told["precpu_stats"]["cpu_usage"]["total_usage"]
-    took = datetime.fromisoformat(told["read"]) - datetime.fromisoformat(told["preread"])
-    return used / 1e7 / took.total_seconds()
+    stats = lab.nodes["worker1"].api("GET", f"/containers/{container_id}/stats?stream=false")
+    used = stats["cpu_stats"]["cpu_usage"]["total_usage"] - stats["precpu_stats"]["cpu_usage"]["total_usage"]
+    elapsed = datetime.fromisoformat(stats["read"]) - datetime.fromisoformat(stats["preread"])
+    return used / 1e7 / elapsed.total_seconds()
 
 
-def test_the_busiest_container_is_on_top_and_its_figures_are_dockers(lab: Lab, busy: str) -> None:
+def test_busiest_container_is_first_and_matches_docker_stats(lab: Lab, busy: str) -> None:
     line = f"cd {ROOT} && exec {sys.executable} -m tui.cli --view top"
     with Tmux(lab.manager.enter(["sh", "-c", line]), columns=80, rows=24) as app:
         app.until(lambda screen: "burner" in screen.splitlines()[4], "the busiest in the first row")
@@ -65,12 +65,12 @@ def test_the_busiest_container_is_on_top_and_its_figures_are_dockers(lab: Lab, b
     assert (ours["name"], ours["node"], ours["memory_limit"]) == ("burner", "worker1", 20 << 20)
 
 
-def test_nothing_runs_on_any_node_after_a_kill(lab: Lab) -> None:
+def test_no_collector_remains_after_sigkill(lab: Lab) -> None:
     command = [sys.executable, "-m", "tui.cli", "top", "--follow"]
     following = subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.DEVNULL)
-    while len(readers(lab)) < len(lab.nodes):
+    while len(collector_nodes(lab)) < len(lab.nodes):
         assert following.poll() is None
     os.kill(int(Path(f"/proc/{following.pid}/task/{following.pid}/children").read_text()), signal.SIGKILL)
     following.wait(10)
     time.sleep(5)
-    assert readers(lab) == []
+    assert collector_nodes(lab) == []

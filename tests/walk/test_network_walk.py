@@ -1,5 +1,4 @@
-"""The walk through networks on a real swarm, at 80x24, by keys: a container of another node connected with an alias and
-an address and detached, an overlay made by form, what nobody uses pruned by name on its node."""
+"""Networks on a real swarm at 80x24: connect and disconnect a remote container, create an overlay, prune."""
 
 from __future__ import annotations
 
@@ -18,161 +17,158 @@ from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
-#: Seconds for what is asked of other machines over SSH, also where the machine has much to do.
-FAR = 60
+#: Timeout in seconds for requests to other nodes over SSH, on a busy machine.
+SSH_TIMEOUT = 60
 
 
 @pytest.fixture
 def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the networks shown."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path / 'state'} exec {sys.executable} -m tui.cli -v networks"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("labnet", 40)
-        tmux.wait("ssh 2/2", FAR)
+        tmux.wait("ssh 2/2", SSH_TIMEOUT)
         yield tmux
 
 
 @pytest.fixture
 def adminer(lab: Lab) -> Iterator[str]:
-    """A container on the first worker, on no network but the usual one."""
+    """A container on the first worker, attached to the default bridge only."""
     worker = lab.nodes["worker1"]
     worker.docker("run", "-d", "--name", "adminer", "lab/box:1", "sleep", "100000")
     yield "adminer"
     worker.docker("rm", "-f", "adminer")
 
 
-def line(app: Tmux, text: str) -> None:
-    """Types a line at ``:`` and waits until it stands there."""
+def type_command(app: Tmux, text: str) -> None:
+    """Opens the ``:`` prompt and types a command without running it."""
     app.keys(":")
-    app.wait("enter runs")
+    app.wait("enter run")
     app.type(text)
 
 
-def on_row(app: Tmux, view: str, name: str) -> None:
+def select_row(app: Tmux, view: str, name: str) -> None:
     """Puts the cursor on a row."""
-    line(app, f"{view} {name}")
+    type_command(app, f"{view} {name}")
     app.keys("Enter")
-    app.until(lambda screen: bool(re.search(rf"^▌ {name}\b", screen, re.M)), f"the cursor on {name}", FAR)
+    app.until(lambda screen: bool(re.search(rf"^▌ {name}\b", screen, re.M)), f"the cursor on {name}", SSH_TIMEOUT)
 
 
-def ends(lab: Lab, node: str, container: str) -> dict[str, Any]:
+def endpoints(lab: Lab, node: str, container: str) -> dict[str, Any]:
     """The endpoints of a container as its own engine has them."""
     text = lab.nodes[node].docker("inspect", "-f", "{{json .NetworkSettings.Networks}}", container)
-    found: dict[str, Any] = json.loads(text)
-    return found
+    networks: dict[str, Any] = json.loads(text)
+    return networks
 
 
-def test_a_container_of_another_node_is_connected_with_alias_and_address_and_detached(
-    lab: Lab, app: Tmux, adminer: str
-) -> None:
-    on_row(app, "containers", adminer)
+def test_connect_and_disconnect_a_remote_container(lab: Lab, app: Tmux, adminer: str) -> None:
+    select_row(app, "containers", adminer)
     # WHEN a is pressed THEN the networks that it can join are offered
     app.keys("a")
     app.wait("Connect adminer to a network")
-    app.wait("labnet  overlay", FAR)
+    app.wait("labnet  overlay", SSH_TIMEOUT)
     app.keys("Down", "Tab")
-    app.wait("free", FAR)
-    # WHEN alias and address are typed THEN the line it equals says where it is done
+    app.wait("free", SSH_TIMEOUT)
+    # WHEN alias and address are typed THEN the equivalent command is updated
     app.keys("Tab")
     app.type("db-admin")
     app.wait("✓ free")
     app.keys("Tab")
-    app.wait("the next free one", FAR)
+    app.wait("next free", SSH_TIMEOUT)
     app.type("10.0.1.200")
     app.wait("--ip 10.0.1.200")
     app.keys("Enter")
-    # THEN the engine of its node has done it
-    app.wait("adminer connected to labnet", FAR)
-    end = ends(lab, "worker1", adminer)["labnet"]
-    assert end["IPAddress"] == "10.0.1.200"
-    assert "db-admin" in end["Aliases"]
-    # WHEN its endpoint is detached in the list of those of the network
-    on_row(app, "networks", "labnet")
+    # THEN the container is connected on its node
+    app.wait("adminer connected to labnet", SSH_TIMEOUT)
+    endpoint = endpoints(lab, "worker1", adminer)["labnet"]
+    assert endpoint["IPAddress"] == "10.0.1.200"
+    assert "db-admin" in endpoint["Aliases"]
+    # WHEN it is disconnected in the network's endpoint list
+    select_row(app, "networks", "labnet")
     app.keys("Enter")
     # Its row may come after others, and the cursor stays on the row that it had.
-    app.until(lambda screen: bool(re.search(r"^. adminer\b", screen, re.M)), "adminer among the endpoints", FAR)
+    app.until(lambda screen: bool(re.search(r"^. adminer\b", screen, re.M)), "adminer among the endpoints", SSH_TIMEOUT)
     app.keys("Home")
-    app.until(lambda screen: bool(re.search(r"^▌ adminer\b", screen, re.M)), "the cursor on adminer", FAR)
+    app.until(lambda screen: bool(re.search(r"^▌ adminer\b", screen, re.M)), "the cursor on adminer", SSH_TIMEOUT)
     app.keys("C-d")
-    # THEN one line says what it loses, and y does it
-    app.wait("Disconnect adminer from labnet?", FAR)
+    # THEN a confirmation names what it loses, and y confirms
+    app.wait("Disconnect adminer from labnet?", SSH_TIMEOUT)
     app.wait("10.0.1.200 and the name db-admin")
     app.answer("y")
-    app.wait("adminer disconnected from labnet", FAR)
-    assert list(ends(lab, "worker1", adminer)) == ["bridge"]
+    app.wait("adminer disconnected from labnet", SSH_TIMEOUT)
+    assert list(endpoints(lab, "worker1", adminer)) == ["bridge"]
 
 
-def test_an_overlay_is_made_by_form_after_a_subnet_that_the_nodes_are_on_was_mended(lab: Lab, app: Tmux) -> None:
-    wire = f"{lab.spec.subnet}0/24"
+def test_overlay_form_rejects_the_node_subnet_and_offers_another(lab: Lab, app: Tmux) -> None:
+    lan = f"{lab.spec.subnet}0/24"
     # GIVEN the form of a new network
     app.keys("n")
-    app.wait("Name is needed")
+    app.wait("Name is required")
     app.type("walknet")
-    app.wait("create walknet")
-    app.keys("Tab", "Right", "Tab")
-    app.wait("--driver overlay")
-    # WHEN the subnet of the wire between the nodes is typed
-    app.type(wire)
-    # THEN all three nodes would lose each other, and it cannot be made
-    app.until(lambda screen: "eth0 on 3 nodes" in " ".join(screen.split()), "the route of all nodes", FAR)
+    app.wait("create --driver overlay walknet")
+    app.keys("Tab", "Tab")
+    # WHEN the subnet of the nodes' LAN is typed
+    app.type(lan)
+    # THEN it conflicts with a route on all three nodes, and is refused
+    app.until(lambda screen: "eth0 on 3 nodes" in " ".join(screen.split()), "the route of all nodes", SSH_TIMEOUT)
     app.keys("C-s")
     assert "walknet" not in lab.manager.docker("network", "ls", "--format", "{{.Name}}")
-    # WHEN what is offered is taken THEN it is made, attachable, with that subnet
+    # WHEN the suggested subnet is accepted THEN the network is created with it, attachable
     app.keys("C-o")
     app.wait("253 addresses")
     app.keys("Tab", "Tab", "Tab", "Tab", "Space")
     app.wait("--attachable")
     app.keys("C-s")
     try:
-        app.until(lambda screen: bool(re.search(r"^▌ walknet\b", screen, re.M)), "the cursor on walknet", FAR)
-        made = json.loads(lab.manager.docker("network", "inspect", "walknet"))[0]
-        assert (made["Driver"], made["Attachable"]) == ("overlay", True)
-        assert made["IPAM"]["Config"][0]["Subnet"] != wire
+        app.until(lambda screen: bool(re.search(r"^▌ walknet\b", screen, re.M)), "the cursor on walknet", SSH_TIMEOUT)
+        network = json.loads(lab.manager.docker("network", "inspect", "walknet"))[0]
+        assert (network["Driver"], network["Attachable"]) == ("overlay", True)
+        assert network["IPAM"]["Config"][0]["Subnet"] != lan
         # WHEN it is removed THEN its plan comes first
         app.keys("C-d")
-        app.wait("nothing has been done yet", FAR)
+        app.wait("not applied yet", SSH_TIMEOUT)
         app.answer("Tab", "Enter")
         app.until(
-            lambda _: "walknet" not in lab.manager.docker("network", "ls", "--format", "{{.Name}}"), "its end", FAR
+            lambda _: "walknet" not in lab.manager.docker("network", "ls", "--format", "{{.Name}}"),
+            "its end",
+            SSH_TIMEOUT,
         )
     finally:
         if "walknet" in lab.manager.docker("network", "ls", "--format", "{{.Name}}"):
             lab.manager.docker("network", "rm", "walknet")
 
 
-def test_a_network_in_use_names_who_holds_it(app: Tmux) -> None:
-    on_row(app, "networks", "labnet")
-    # WHEN it is to be removed THEN services and how each lets go are named, and nothing was sent
+def test_removing_a_network_in_use_lists_its_users(app: Tmux) -> None:
+    select_row(app, "networks", "labnet")
+    # WHEN it is removed THEN the services that use it are listed, each with how to release it
     app.keys("C-d")
-    app.wait("HELD BY", FAR)
+    app.wait("USED BY", SSH_TIMEOUT)
     app.wait("in use by 4 services")
-    app.wait("take it out")
+    app.wait("detach")
     app.keys("Escape")
-    app.gone("HELD BY")
+    app.gone("USED BY")
 
 
-def test_prune_removes_on_its_node_what_nobody_uses_and_leaves_what_a_stopped_container_needs(
-    lab: Lab, app: Tmux
-) -> None:
+def test_prune_keeps_networks_of_stopped_containers(lab: Lab, app: Tmux) -> None:
     worker = lab.nodes["worker2"]
     worker.docker("network", "create", "walk_default")
     worker.docker("network", "create", "walk_needed")
     worker.docker("create", "--name", "walk-stopped", "--network", "walk_needed", "lab/box:1", "sleep", "5")
     try:
-        # WHEN networks are pruned THEN the one is named with its node, young and so not marked
-        line(app, "prune")
+        # WHEN networks are pruned THEN the unused one is listed, unmarked because it is new
+        type_command(app, "prune")
         app.keys("Enter")
-        app.wait("walk_default", FAR)
+        app.wait("walk_default", SSH_TIMEOUT)
         app.wait("less than 1 h")
-        app.wait("walk-stopped, stopped, needs")
+        app.wait("walk-stopped (stopped) needs")
         # WHEN it is marked and confirmed THEN it goes, and the other stays
         app.answer("Space")
         app.wait("docker network rm walk_default")
         app.keys("Tab", "Enter")
-        app.wait("1 network removed: walk_default", FAR)
+        app.wait("1 network removed: walk_default", SSH_TIMEOUT)
         names = worker.docker("network", "ls", "--format", "{{.Name}}").split()
         assert "walk_default" not in names
         assert "walk_needed" in names

@@ -1,4 +1,4 @@
-"""The walk of a rollout: begun elsewhere, watched replica by replica, rolled back by a key and by the engine."""
+"""Rollouts on a real swarm: started externally, watched per replica, rolled back by a key and by the engine."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ BROKEN = "lab/nowhere:1"
 def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path / 'state'} exec {sys.executable} -m tui.cli -v services"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
@@ -32,7 +32,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
 
 @pytest.fixture
 def roll(lab: Lab) -> Iterator[str]:
-    """A service of this walk's own, with a pace that can be watched."""
+    """A temporary service that updates slowly enough to be watched."""
     lab.manager.docker(
         *("service", "create", "--name", "roll", "--replicas", "3", "--update-delay", "1s"),
         *("--update-monitor", "3s", "lab/box:1", "sleep", "10000"),
@@ -41,37 +41,37 @@ def roll(lab: Lab) -> Iterator[str]:
     lab.manager.docker("service", "rm", "roll")
 
 
-def rollouts(app: Tmux, name: str) -> None:
+def open_rollout(app: Tmux, name: str) -> None:
     """Opens the rollout of a service by its name."""
     app.keys(":")
-    app.wait("enter runs")
+    app.wait("enter run")
     app.type(f"rollout {name}")
     app.keys("Enter")
     app.wait(f"{name} › update")
 
 
-def test_a_rollout_from_elsewhere_is_watched_left_and_found_again(lab: Lab, app: Tmux, roll: str) -> None:
-    # WHEN somebody else sets another image
+def test_external_rollout_is_listed_and_continues_in_background(lab: Lab, app: Tmux, roll: str) -> None:
+    # WHEN another client changes the image
     lab.manager.docker("service", "update", "-d", "--image", "lab/box:2", roll)
     app.keys(":")
-    app.wait("enter runs")
+    app.wait("enter run")
     app.type("rollouts")
     app.keys("Enter")
-    # THEN the list has it, and row 0 counts it
+    # THEN the rollout is listed
     app.until(lambda screen: bool(re.search(r"roll +◐ updating", screen)), "the rollout in the list")
-    rollouts(app, roll)
+    open_rollout(app, roll)
     app.wait("lab/box:1 → lab/box:2")
-    # WHEN it is left THEN it goes on, and is found again at its end
+    # WHEN the page is closed THEN the rollout continues, and is listed as done
     app.keys("b")
     app.wait("Rollouts")
     app.until(lambda screen: bool(re.search(r"roll +● done +━+ 3 of 3 new", screen)), "the rollout done")
 
 
-def test_a_broken_image_is_seen_replica_by_replica_and_rolled_back(lab: Lab, app: Tmux, roll: str) -> None:
-    rollouts(app, roll)
-    # WHEN an image that is nowhere is set elsewhere
+def test_missing_image_pauses_rollout_and_key_rolls_back(lab: Lab, app: Tmux, roll: str) -> None:
+    open_rollout(app, roll)
+    # WHEN another client sets an image that does not exist
     lab.manager.docker("service", "update", "-d", "--image", BROKEN, roll)
-    # THEN the failure is told in full, the policy has stopped it, and what is left runs on
+    # THEN the full error is shown, the update is paused, and the other replicas keep running
     app.wait("‖ paused")
     app.wait(f"No such image: {BROKEN}")
     app.wait("○ kept")
@@ -86,15 +86,15 @@ def test_a_broken_image_is_seen_replica_by_replica_and_rolled_back(lab: Lab, app
     assert "converged" not in app.screen()
 
 
-def test_a_rollback_of_the_engines_own_is_told_with_the_last_words(lab: Lab, app: Tmux, roll: str) -> None:
-    rollouts(app, roll)
+def test_automatic_rollback_shows_the_last_log_lines(lab: Lab, app: Tmux, roll: str) -> None:
+    open_rollout(app, roll)
     # WHEN a program that ends at once is set, with a policy that rolls back
     command = "sh -c 'echo connecting to the db; echo no route to the db >&2; exit 3'"
     lab.manager.docker("service", "update", "-d", "--update-failure-action", "rollback", "--args", command, roll)
-    # THEN the engine rolls it back, and why is told, whole
+    # THEN the engine rolls it back, and the full reason is shown
     app.wait("▲ rolled back")
     app.wait("the change failed. task: non-zero exit (3)")
-    # AND the try that failed, in whichever slot the swarm began, has its last words beside it, once no row moves
+    # AND once the rows have settled, the failed task shows its last log lines, whichever slot was updated first
     app.wait("3 of 3 back")
     app.keys("g")
     app.wait("Slot 1,")

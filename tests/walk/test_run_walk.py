@@ -16,19 +16,19 @@ from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
-#: Seconds for what is asked of other machines over SSH.
-FAR = 60
+#: Timeout in seconds for requests to other nodes over SSH.
+SSH_TIMEOUT = 60
 
 
 @pytest.fixture
 def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the containers of all nodes shown."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
     program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path} exec {sys.executable} -m tui.cli -v containers"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
-        tmux.wait("ssh 2/2", FAR)
+        tmux.wait("ssh 2/2", SSH_TIMEOUT)
         yield tmux
 
 
@@ -39,27 +39,28 @@ def names(lab: Lab) -> Iterator[tuple[str, str]]:
     lab.nodes["worker1"].docker("rm", "-f", "ran", "ran2")
 
 
-def test_a_container_is_run_on_another_node_and_run_again(app: Tmux, lab: Lab, names: tuple[str, str]) -> None:
-    # WHEN a line for a worker is pasted into the form, and sent
+def test_run_and_duplicate_a_container_on_another_node(app: Tmux, lab: Lab, names: tuple[str, str]) -> None:
+    # WHEN a command for a worker is pasted into the form and submitted
     app.keys("n")
     app.wait("run › Essentials")
     app.paste(f"docker -H ssh://worker1 run -it --name {names[0]} --network labnet -e A=1 lab/box:1 sleep 100000")
-    app.wait("✓ free on worker1", FAR)
+    app.wait("✓ free on worker1", SSH_TIMEOUT)
     app.keys("C-s")
     # THEN it is in the list, under the cursor, and runs there on that network
-    app.until(lambda screen: bool(re.search(rf"^▌ {names[0]} .*up", screen, re.M)), f"{names[0]} up", FAR)
-    found = json.loads(lab.nodes["worker1"].docker("inspect", names[0]))[0]
-    assert found["State"]["Running"]
-    assert list(found["NetworkSettings"]["Networks"]) == ["labnet"]
+    app.until(lambda screen: bool(re.search(rf"^▌ {names[0]} .*up", screen, re.M)), f"{names[0]} up", SSH_TIMEOUT)
+    original = json.loads(lab.nodes["worker1"].docker("inspect", names[0]))[0]
+    assert original["State"]["Running"]
+    assert list(original["NetworkSettings"]["Networks"]) == ["labnet"]
 
     # WHEN another one is run with its settings
     app.keys("D")
-    app.wait("--env A=1", FAR)
+    app.wait("--env A=1", SSH_TIMEOUT)
     app.type(names[1])
     app.wait(f"--name {names[1]}")
+    app.wait("✓ free on worker1", SSH_TIMEOUT)
     app.keys("C-s")
     # THEN it is on the same node, and does the same
-    app.until(lambda screen: bool(re.search(rf"^▌ {names[1]} .*up", screen, re.M)), f"{names[1]} up", FAR)
-    again = json.loads(lab.nodes["worker1"].docker("inspect", names[1]))[0]
-    assert again["Config"]["Cmd"] == ["sleep", "100000"]
-    assert "A=1" in again["Config"]["Env"]
+    app.until(lambda screen: bool(re.search(rf"^▌ {names[1]} .*up", screen, re.M)), f"{names[1]} up", SSH_TIMEOUT)
+    duplicate = json.loads(lab.nodes["worker1"].docker("inspect", names[1]))[0]
+    assert duplicate["Config"]["Cmd"] == ["sleep", "100000"]
+    assert "A=1" in duplicate["Config"]["Env"]

@@ -1,4 +1,4 @@
-"""The walk over all nodes: from the manager of a real swarm into containers of the workers, over plain SSH."""
+"""From the manager of a real swarm into the workers and their containers, over SSH."""
 
 from __future__ import annotations
 
@@ -49,10 +49,10 @@ def swarm() -> Iterator[Lab]:
 def start(swarm: Lab, tmp_path: Path) -> Start:
     """Starts dnet-tui in the manager's namespaces, as after a login there."""
     if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; tests/lab/packages.sh does it")
+        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
 
     @contextlib.contextmanager
-    def begin(view: str, columns: int = 80, rows: int = 24) -> Iterator[Tmux]:
+    def launch(view: str, columns: int = 80, rows: int = 24) -> Iterator[Tmux]:
         program = [sys.executable, "-m", "tui.cli", "--view", view, "--log-file", str(tmp_path / "log")]
         command = swarm.manager.enter(["sh", "-c", f"cd {ROOT} && exec {' '.join(program)}"])
         env = {"COLORTERM": "", "TERM": "xterm-256color"}
@@ -60,39 +60,41 @@ def start(swarm: Lab, tmp_path: Path) -> Start:
             tmux.wait("live")
             yield tmux
 
-    return begin
+    return launch
 
 
-def three(screen: str) -> bool:
-    """Tells whether containers of all three nodes are listed."""
+def lists_three_nodes(screen: str) -> bool:
+    """Returns whether containers of all three nodes are listed."""
     return all(re.search(rf"web\.\d .*{name}.*● up", screen) for name in ("manager1", "worker1", "worker2"))
 
 
-def test_containers_of_three_nodes_are_one_list(start: Start) -> None:
+def test_containers_of_all_nodes_share_one_list(start: Start) -> None:
     with start("containers") as app:
-        # THEN they are all there, each with its node, and the one that could not be asked is a row of its own
-        app.until(three, "containers of three nodes")
+        # THEN all are listed with their nodes, and the unreachable node has its own row
+        app.until(lists_three_nodes, "containers of three nodes")
         screen = app.until(lambda screen: "3 on 3 of 4 nodes" in screen, "the count of nodes")
-        assert re.search(r"✗ worker3 .*host key has ch.*K shows the keys", screen)
+        assert re.search(r"✗ worker3 .*host key has ch.*K show keys", screen)
 
 
-def test_a_container_started_on_a_worker_appears_with_its_node(swarm: Lab, start: Start) -> None:
+def test_container_started_on_a_worker_appears_with_its_node(swarm: Lab, start: Start) -> None:
     worker = swarm.nodes["worker1"]
     with start("containers") as app:
-        app.until(three, "containers of three nodes")
+        app.until(lists_three_nodes, "containers of three nodes")
         # WHEN one is started by the worker's own docker CLI
-        began = time.monotonic()
+        start_time = time.monotonic()
         worker.docker("run", "-d", "--name", "stranger", "lab/box:1", "sleep", "1000")
         try:
             app.until(lambda screen: bool(re.search(r"stranger .*worker1", screen)), "the stranger")
-            print(f"started elsewhere, seen after {time.monotonic() - began:.2f} s (docker's own run time included)")
+            print(
+                f"started elsewhere, seen after {time.monotonic() - start_time:.2f} s (docker's own run time included)"
+            )
         finally:
             worker.docker("rm", "-f", "stranger")
-        # AND it goes again
+        # AND it disappears once it is removed
         app.until(lambda _: "stranger" not in app.listed(), "the list without the stranger")
 
 
-def test_a_shell_in_a_task_on_a_worker(swarm: Lab, start: Start) -> None:
+def test_shell_in_a_task_on_a_worker(swarm: Lab, start: Start) -> None:
     worker = swarm.nodes["worker2"]
     ident = worker.containers_of("web")[0]
     # GIVEN the tasks, at 80x24
@@ -103,7 +105,7 @@ def test_a_shell_in_a_task_on_a_worker(swarm: Lab, start: Start) -> None:
         app.until(lambda _: "web." in app.listed() and "worker1" not in app.listed(), "the task on worker2")
         # WHEN a shell is opened in it
         app.keys("x")
-        app.wait("exit or ctrl+] returns")
+        app.wait("exit or ctrl+] to return")
         assert re.search(r"web\.\d on worker2", app.screen())
         app.type("hostname; stty size")
         app.keys("Enter")
@@ -120,11 +122,11 @@ def test_a_shell_in_a_task_on_a_worker(swarm: Lab, start: Start) -> None:
         assert worker.docker("exec", ident, "cat", "/tmp/note.txt") == "over ssh\n"
         app.type("exit")
         app.keys("Enter")
-        app.wait("ended, exit 0")
+        app.wait("exited with code 0")
         app.wait("━━ Tasks")
 
 
-def test_a_service_asks_in_which_replica(start: Start) -> None:
+def test_shell_on_a_service_prompts_for_the_replica(start: Start) -> None:
     with start("services") as app:
         app.until(lambda screen: "3/3" in screen, "web 3/3")
         app.keys("x")
@@ -135,46 +137,46 @@ def test_a_service_asks_in_which_replica(start: Start) -> None:
         app.gone("Shell into web")
 
 
-def test_a_login_shell_on_the_machine_itself(start: Start) -> None:
+def test_login_shell_on_a_node(start: Start) -> None:
     with start("nodes") as app:
         app.until(lambda screen: bool(re.search(r"worker1 .*● ssh root", screen)), "worker1 over ssh")
         app.keys("j", "s")
-        app.wait("exit or ctrl+] returns")
+        app.wait("exit or ctrl+] to return")
         app.type("hostname; exit 3")
         app.keys("Enter")
-        app.wait("the login shell on worker1 ended, exit 3")
+        app.wait("the login shell on worker1 exited with code 3")
 
 
-def test_a_cut_link_and_its_return(swarm: Lab, start: Start) -> None:
+def test_rows_go_stale_and_recover_after_a_cut_link(swarm: Lab, start: Start) -> None:
     worker = swarm.nodes["worker2"]
     with start("containers", 120, 30) as app:
-        app.until(three, "containers of three nodes")
-        began = time.monotonic()
+        app.until(lists_three_nodes, "containers of three nodes")
+        start_time = time.monotonic()
         worker.cut_link()
         try:
             # THEN its rows go stale with their age
             app.until(lambda screen: bool(re.search(r"web\.\d .*worker2 .*\? \d+s ago", screen)), "a stale row")
-            print(f"a cut link, seen after {time.monotonic() - began:.1f} s")
+            print(f"a cut link, seen after {time.monotonic() - start_time:.1f} s")
             app.until(lambda screen: "on 2 of 4 nodes" in screen, "2 of 4 nodes")
-            app.until(lambda screen: bool(re.search(r"\? worker2 .*t tries now", screen)), "worker2 below the list")
-            # AND all else goes on
+            app.until(lambda screen: bool(re.search(r"\? worker2 .*t retry now", screen)), "worker2 below the list")
+            # AND the other nodes stay live
             swarm.nodes["worker1"].docker("run", "-d", "--name", "meanwhile", "lab/box:1", "sleep", "1000")
             app.until(lambda screen: bool(re.search(r"meanwhile .*worker1 .*● up", screen)), "meanwhile")
         finally:
             worker.restore_link()
-        began = time.monotonic()
-        # AND when the link is back, so are they, unaided
-        app.until(three, "all three live again")
+        start_time = time.monotonic()
+        # AND when the link is restored, the rows recover automatically
+        app.until(lists_three_nodes, "all three live again")
         app.until(lambda screen: "on 3 of 4 nodes" in screen, "3 of 4 nodes")
-        print(f"back {time.monotonic() - began:.1f} s after the link")
+        print(f"back {time.monotonic() - start_time:.1f} s after the link")
         swarm.nodes["worker1"].docker("rm", "-f", "meanwhile")
 
 
-def test_a_changed_host_key_is_strictly_refused(swarm: Lab, start: Start, tmp_path: Path) -> None:
-    known = swarm.manager.run("cat", "/root/.ssh/known_hosts")
+def test_changed_host_key_cannot_be_trusted(swarm: Lab, start: Start, tmp_path: Path) -> None:
+    known_hosts = swarm.manager.run("cat", "/root/.ssh/known_hosts")
     with start("nodes", 120, 36) as app:
         app.until(lambda screen: bool(re.search(r"worker3 .*✗ host key changed", screen)), "the refusal")
-        # WHEN its keys are looked at THEN both are there in full, and nothing goes past them
+        # WHEN its keys are shown THEN both fingerprints are complete, and there is no override
         app.keys("G", "K")
         screen = app.wait("Host key of worker3 has changed")
         assert len(re.findall(r"SHA256:[A-Za-z0-9+/]{43}", screen)) == 2
@@ -186,5 +188,5 @@ def test_a_changed_host_key_is_strictly_refused(swarm: Lab, start: Start, tmp_pa
         app.until(lambda screen: bool(re.search(r"worker3 .*✗ host key changed", screen)), "still refused")
         app.keys("s")
         app.until(lambda screen: "has changed" in screen, "no shell there")
-        assert "returns" not in app.screen()
-    assert swarm.manager.run("cat", "/root/.ssh/known_hosts") == known
+        assert "to return" not in app.screen()
+    assert swarm.manager.run("cat", "/root/.ssh/known_hosts") == known_hosts

@@ -1,4 +1,4 @@
-"""A repeated deploy on a real swarm judges every service of the file, written or not, and runs jobs again."""
+"""A repeated deploy on a real swarm checks every service of the file, updated or not, and reruns jobs."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.lab.engine_api import PATIENCE, wait_for
+from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.lab import Lab
 from tests.walk.test_headless_walk import run
 
@@ -33,8 +33,8 @@ class Stack:
         self._lab.manager.docker(*self._deploy)
 
     def retry(self) -> tuple[int, str]:
-        ended = run(self._lab, "do", "--yes", "--", "docker", *self._deploy)
-        return ended.returncode, (ended.stdout + ended.stderr).decode()
+        result = run(self._lab, "do", "--yes", "--", "docker", *self._deploy)
+        return result.returncode, (result.stdout + result.stderr).decode()
 
     def inspect(self) -> Any:
         return self._lab.manager.api("GET", "/services/retry_app")
@@ -44,7 +44,7 @@ class Stack:
             listed = self._lab.manager.docker("service", "ps", "--format", "{{.CurrentState}}", "retry_app")
             return any(state in listed for state in states)
 
-        wait_for(reached, f"a task that is {states[0]}", PATIENCE)
+        wait_for(reached, f"a task that is {states[0]}", TIMEOUT)
 
 
 @pytest.fixture
@@ -53,18 +53,18 @@ def stack(lab: Lab, tmp_path: Path) -> Iterator[Stack]:
     lab.manager.docker("service", "rm", "retry_app")
 
 
-def test_a_service_that_failed_fails_the_retry(stack: Stack) -> None:
+def test_failed_service_fails_the_retry(stack: Stack) -> None:
     stack.deploy_with_docker(BROKEN | {"deploy": NEVER})
     stack.wait_for_task("Failed", "Rejected")
     code, output = stack.retry()
     assert code == 1, output
-    assert "No task of retry_app runs" in output
+    assert "No task of retry_app is running" in output
     assert "/nosuch" in output
     assert "docker service update --force retry_app" in output
     assert "PreviousSpec" not in stack.inspect()
 
 
-def test_a_paused_update_fails_the_retry_and_keeps_its_rollback(stack: Stack) -> None:
+def test_paused_update_fails_the_retry_and_keeps_previous_spec(stack: Stack) -> None:
     # GIVEN a service that runs: its retry succeeds
     deploy = {"deploy": {"update_config": {"order": "start-first", "monitor": "1s"}}}
     stack.deploy_with_docker({"image": "lab/box:1", "command": ["sleep", "1000"]} | deploy)
@@ -73,7 +73,7 @@ def test_a_paused_update_fails_the_retry_and_keeps_its_rollback(stack: Stack) ->
     working = stack.inspect()["Spec"]
     # WHEN its update has paused, while the old task still runs
     stack.deploy_with_docker(BROKEN | deploy)
-    wait_for(lambda: stack.inspect().get("UpdateStatus", {}).get("State") == "paused", "the pause", PATIENCE)
+    wait_for(lambda: stack.inspect().get("UpdateStatus", {}).get("State") == "paused", "the pause", TIMEOUT)
     # THEN the retry fails, and the version that worked is still the one to go back to
     code, output = stack.retry()
     assert code == 1, output
@@ -82,7 +82,7 @@ def test_a_paused_update_fails_the_retry_and_keeps_its_rollback(stack: Stack) ->
     assert stack.inspect()["PreviousSpec"] == working
 
 
-def test_a_job_runs_again(stack: Stack) -> None:
+def test_retry_reruns_a_job(stack: Stack) -> None:
     stack.deploy_with_docker(
         {"image": "lab/box:1", "entrypoint": ["false"], "deploy": NEVER | {"mode": "replicated-job"}}
     )

@@ -1,4 +1,4 @@
-"""The walk of a stack on a real swarm: deployed from a file, changed there and by hand, written back, removed."""
+"""A stack on a real swarm: deployed from a file, changed in the file and by hand, exported, removed."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tests.lab.engine_api import PATIENCE, wait_for
+from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError
 from tests.walk.test_headless_walk import run
@@ -45,19 +45,19 @@ def stack(lab: Lab, tmp_path: Path) -> Iterator[Path]:
     path = tmp_path / "stack.yaml"
     path.write_text(FILE)
     yield path
-    with contextlib.suppress(CommandError):  # it is gone already where all went well
+    with contextlib.suppress(CommandError):  # already removed if the test passed
         lab.manager.docker("stack", "rm", "walk")
 
 
-def _dnet(lab: Lab, *words: str) -> str:
-    done = run(lab, *words)
-    assert done.returncode == 0, done.stderr.decode()
-    return done.stdout.decode()
+def _dnet(lab: Lab, *args: str) -> str:
+    result = run(lab, *args)
+    assert result.returncode == 0, result.stderr.decode()
+    return result.stdout.decode()
 
 
 def _specs(lab: Lab) -> dict[str, Any]:
-    found = json.loads(lab.manager.docker("service", "inspect", "walk_web", "walk_cache"))
-    return {one["Spec"]["Name"]: one["Spec"] for one in found}
+    services = json.loads(lab.manager.docker("service", "inspect", "walk_web", "walk_cache"))
+    return {service["Spec"]["Name"]: service["Spec"] for service in services}
 
 
 def _tasks(lab: Lab) -> set[str]:
@@ -65,7 +65,7 @@ def _tasks(lab: Lab) -> set[str]:
     return set(lab.manager.docker("service", "ps", "-q", "-f", "desired-state=running", "walk_web").split())
 
 
-def test_a_stack_from_its_file_and_back(lab: Lab, stack: Path, tmp_path: Path) -> None:
+def test_stack_deploy_plan_export_and_remove(lab: Lab, stack: Path, tmp_path: Path) -> None:
     deploy = ("--", "docker", "stack", "deploy", "-c", str(stack))
     # GIVEN a stack that was deployed from here
     _dnet(lab, "do", "--yes", *deploy, "-d", "walk")
@@ -76,21 +76,21 @@ def test_a_stack_from_its_file_and_back(lab: Lab, stack: Path, tmp_path: Path) -
     # THEN the plan has both, and says which is lost
     plan = _dnet(lab, "plan", *deploy, "walk")
     assert "env MODE: slow → fast\n" in plan
-    assert "replicas: 3 → 2; was changed since the last deploy\n" in plan
-    assert "left alone walk_cache" in plan
+    assert "replicas: 3 → 2; modified since the last deploy\n" in plan
+    assert "unchanged  walk_cache" in plan
     # WHEN the docker CLI deploys the file
     before = _specs(lab)
     lab.manager.docker("stack", "deploy", "-c", str(stack), "walk")
     after = _specs(lab)
-    # THEN it does what the plan said, and no more
-    web, was = after["walk_web"], before["walk_web"]
+    # THEN it does exactly what the plan predicted
+    web, old_web = after["walk_web"], before["walk_web"]
     assert web["TaskTemplate"]["ContainerSpec"]["Env"] == ["MODE=fast"]
     assert web["Mode"] == {"Replicated": {"Replicas": 2}}
-    was["TaskTemplate"]["ContainerSpec"]["Env"] = ["MODE=fast"]
-    assert {**was, "Mode": web["Mode"]} == web
+    old_web["TaskTemplate"]["ContainerSpec"]["Env"] = ["MODE=fast"]
+    assert {**old_web, "Mode": web["Mode"]} == web
     assert before["walk_cache"] == after["walk_cache"]
     # WHEN the running stack is written to a file, and that is deployed by the docker CLI
-    wait_for(lambda: len(_tasks(lab)) == 2, "two tasks", PATIENCE)
+    wait_for(lambda: len(_tasks(lab)) == 2, "two tasks", TIMEOUT)
     tasks = _tasks(lab)
     written = str(tmp_path / "back.yaml")
     _dnet(lab, "compose", "walk", written)
@@ -105,4 +105,6 @@ def test_a_stack_from_its_file_and_back(lab: Lab, stack: Path, tmp_path: Path) -
     assert lab.manager.docker("service", "ls", "-q", "--filter", label) == ""
     assert lab.manager.docker("config", "ls", "-q", "--filter", label) == ""
     # An engine keeps its part of a network until its last container has stopped.
-    wait_for(lambda: not lab.manager.docker("network", "ls", "-q", "--filter", label), "the end of it", PATIENCE)
+    wait_for(
+        lambda: not lab.manager.docker("network", "ls", "-q", "--filter", label), "the network to be removed", TIMEOUT
+    )

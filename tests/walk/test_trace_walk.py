@@ -1,4 +1,4 @@
-"""Why A cannot reach B, on a real swarm: one fault of each kind is made, found by its name, and mended."""
+"""Tracing on a real swarm: one fault of each kind is injected, diagnosed and fixed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.lab import lab as labs
-from tests.lab.engine_api import PATIENCE, wait_for
+from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
@@ -40,17 +40,17 @@ def shop() -> Iterator[Lab]:
         lab.down()
 
 
-def _create(lab: Lab, name: str, node: str, *more: str) -> None:
+def _create(lab: Lab, name: str, node: str, *options: str) -> None:
     where = f"--constraint=node.hostname=={node}"
     lab.manager.docker(
-        "service", "create", "-q", "--no-resolve-image", "--network=back", where, "--name", name, *more, BOX
+        "service", "create", "-q", "--no-resolve-image", "--network=back", where, "--name", name, *options, BOX
     )
 
 
-def _trace(lab: Lab, *words: str) -> tuple[int, dict[str, Any]]:
-    command = lab.manager.enter([sys.executable, "-m", "tui.cli", "trace", "--json", *words], cwd=ROOT)
-    done = subprocess.run(command, capture_output=True, timeout=120)
-    return done.returncode, json.loads(done.stdout)
+def _trace(lab: Lab, *args: str) -> tuple[int, dict[str, Any]]:
+    command = lab.manager.enter([sys.executable, "-m", "tui.cli", "trace", "--json", *args], cwd=ROOT)
+    result = subprocess.run(command, capture_output=True, timeout=120)
+    return result.returncode, json.loads(result.stdout)
 
 
 # -- one fault of each kind ---------------------------------------------------------------------------------
@@ -103,10 +103,10 @@ def _small_link(lab: Lab) -> Iterator[None]:
 
 
 @contextmanager
-def _no_virtual_address(lab: Lab) -> Iterator[None]:
-    """Takes away what stands in for IPVS, which the lab's kernel lacks."""
-    found = json.loads(lab.manager.docker("service", "inspect", "db", "--format={{json .Endpoint.VirtualIPs}}"))
-    rule = ("OUTPUT", "-t", "raw", "-d", found[0]["Addr"].partition("/")[0], "-j", "DROP")
+def _no_virtual_ip(lab: Lab) -> Iterator[None]:
+    """Blocks the NAT that replaces IPVS, which the lab's kernel lacks."""
+    virtual_ips = json.loads(lab.manager.docker("service", "inspect", "db", "--format={{json .Endpoint.VirtualIPs}}"))
+    rule = ("OUTPUT", "-t", "raw", "-d", virtual_ips[0]["Addr"].partition("/")[0], "-j", "DROP")
     pid = lab.manager.docker("inspect", "--format={{.State.Pid}}", lab.manager.containers_of("web")[0]).strip()
     lab.manager.run("nsenter", "-t", pid, "-n", "iptables", "-I", *rule)
     yield
@@ -129,36 +129,36 @@ def _cable_pulled(lab: Lab) -> Iterator[None]:
         (_no_common_network, "no-common-network"),
         (_vxlan_blocked, "vxlan-blocked"),
         (_small_link, "mtu"),
-        (_no_virtual_address, "kernel-module"),
+        (_no_virtual_ip, "kernel-module"),
         (_cable_pulled, "node-down"),
     ],
 )
-def test_a_fault_is_named_and_gone_once_it_is_mended(
+def test_fault_is_diagnosed_and_clears_once_fixed(
     shop: Lab, fault: Callable[[Lab], AbstractContextManager[None]], cause: str
 ) -> None:
-    # WHEN something stands between web and db
+    # WHEN a fault blocks web from reaching db
     with fault(shop):
-        code, found = _trace(shop, "web", "db:80")
-    # THEN it is named, in a sentence, at the hop where it is
-    assert (code, found["verdict"], found["cause"]) == (1, "blocked", cause)
-    assert found["sentence"].endswith(".")
-    assert [hop["result"] for hop in found["hops"]].count("fail") == 1
+        code, report = _trace(shop, "web", "db:80")
+    # THEN it is reported with a message, at exactly one hop
+    assert (code, report["verdict"], report["cause"]) == (1, "blocked", cause)
+    assert report["sentence"].endswith(".")
+    assert [hop["result"] for hop in report["hops"]].count("fail") == 1
     # AND without it nothing is found
-    wait_for(lambda: _trace(shop, "web", "db:80")[0] == 0, "web reaches db again", PATIENCE)
+    wait_for(lambda: _trace(shop, "web", "db:80")[0] == 0, "web reaches db again", TIMEOUT)
 
 
-def test_from_the_overview_to_the_mend(shop: Lab) -> None:
-    # GIVEN a database that a packet filter hides from its web service
+def test_overview_to_copied_fix_in_few_keystrokes(shop: Lab) -> None:
+    # GIVEN a firewall rule between web and its database
     command = shop.manager.enter([sys.executable, "-m", "tui.cli"], cwd=ROOT)
     with _vxlan_blocked(shop), Tmux(command) as screen:
         screen.wait("services")
-        # WHEN one goes to the services, to web, asks why it cannot reach, and takes what is offered first
+        # WHEN a trace is started from web, with the first suggested target
         screen.keys("3")
         screen.wait("lab/box")
         screen.keys("j", "T")
-        screen.wait("its DB_HOST names it")
+        screen.wait("named in DB_HOST")
         screen.keys("Enter")
-        # THEN cause and mend are on the screen
+        # THEN the cause and the fix are shown
         screen.wait("vxlan-blocked")
         screen.wait("iptables -t raw -D PREROUTING")
         screen.keys("c")

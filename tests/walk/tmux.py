@@ -12,15 +12,15 @@ from pathlib import Path
 
 
 class ScreenError(AssertionError):
-    """The expected text did not come; the message holds the screen."""
+    """The expected text did not appear; the message includes the screen."""
 
 
-#: Seconds that a busy machine may take for anything. Nobody waits for them but a test that fails.
-PATIENCE = 90.0
-#: Seconds that somebody looks at a question at least.
-READING = 0.7
+#: Default timeout in seconds, generous for busy machines. Only a failing test waits that long.
+TIMEOUT = 90.0
+#: Seconds that a user takes to read a prompt, at least.
+READING_TIME = 0.7
 #: Runs a command and writes its exit code: tmux itself may miss that one (see ``Tmux.ended``).
-_TELLING = '"$@"; echo $? >"$0"'
+_SAVE_EXIT_CODE = '"$@"; echo $? >"$0"'
 
 
 class Tmux:
@@ -43,7 +43,7 @@ class Tmux:
             [
                 *("tmux", "-S", self._socket, "-f", str(conf), "new-session", "-d", "-s", "walk"),
                 *("-x", str(columns), "-y", str(rows)),
-                *("sh", "-c", _TELLING, str(self._code), *command),
+                *("sh", "-c", _SAVE_EXIT_CODE, str(self._code), *command),
             ],
             check=True,
             env=environment,
@@ -57,9 +57,9 @@ class Tmux:
         self._tmux("kill-server", check=False)
         self._folder.cleanup()
 
-    def _tmux(self, *arguments: str, check: bool = True, given: str = "") -> str:
+    def _tmux(self, *arguments: str, check: bool = True, stdin: str = "") -> str:
         command = ["tmux", "-S", self._socket, *arguments]
-        return subprocess.run(command, capture_output=True, text=True, check=check, input=given).stdout
+        return subprocess.run(command, capture_output=True, text=True, check=check, input=stdin).stdout
 
     def keys(self, *keys: str) -> None:
         """Presses keys by their tmux names, one after another."""
@@ -68,35 +68,35 @@ class Tmux:
             self.keystrokes += 1
 
     def answer(self, *keys: str) -> None:
-        """Answers what has just opened: after a moment, as somebody who has read it. Earlier keys do not count."""
-        time.sleep(READING)
+        """Responds to a prompt after a short delay: the app ignores keys that arrive too early."""
+        time.sleep(READING_TIME)
         self.keys(*keys)
 
     def type(self, text: str) -> None:
-        """Types text, and waits until its end is shown: a key that came in one piece with it would be pasted."""
-        # A semicolon at the end would be one between two commands of tmux.
-        self._tmux("send-keys", "-t", "walk", "-l", re.sub(";$", r"\\;", text))
+        """Types text and waits for its echo: a key arriving in the same read would be treated as pasted."""
+        # tmux would take a trailing semicolon for a command separator.
+        self._tmux("send-keys", "-t", "walk", "-l", "--", re.sub(";$", r"\\;", text))
         self.keystrokes += len(text)
         if not text.endswith("\n"):
             self.wait(text[-8:])
 
     def paste(self, text: str) -> None:
-        """Pastes text, which is one keystroke, as from the clipboard: in brackets where the program asks for them."""
-        self._tmux("load-buffer", "-b", "walk", "-", given=text)
+        """Pastes text as one keystroke, bracketed if the program has enabled that."""
+        self._tmux("load-buffer", "-b", "walk", "-", stdin=text)
         self._tmux("paste-buffer", "-p", "-d", "-b", "walk", "-t", "walk")
         self.keystrokes += 1
 
     def resize(self, columns: int, rows: int) -> None:
-        """Another size of the window."""
+        """Resizes the window."""
         self._tmux("resize-window", "-t", "walk", "-x", str(columns), "-y", str(rows))
 
     def record(self, path: Path) -> None:
         """Writes all that the program draws from now on to a file."""
         self._tmux("pipe-pane", "-t", "walk", f"cat > {path}")
 
-    def screen(self) -> str:
-        """The visible screen."""
-        return self._tmux("capture-pane", "-p", "-t", "walk")
+    def screen(self, *, styled: bool = False) -> str:
+        """The visible screen; with ``styled``, including its colours as escape sequences."""
+        return self._tmux("capture-pane", "-p", *(("-e", "-N") if styled else ()), "-t", "walk")
 
     def listed(self) -> str:
         """The rows of the list: between its title rule and the next one."""
@@ -105,11 +105,12 @@ class Tmux:
         end = next((number for number in range(start + 1, len(rows)) if rows[number].startswith("──")), len(rows))
         return "\n".join(rows[start + 1 : end])
 
-    def ended(self, timeout: float = PATIENCE) -> int:
-        """Waits until the program has ended and nobody has its terminal any more; its exit code.
+    def ended(self, timeout: float = TIMEOUT) -> int:
+        """Waits until the program has exited and its terminal is closed; returns the exit code.
 
-        Not by "Pane is dead", which tmux may never draw: when a terminal is closed libutempter takes SIGCHLD away
-        for a moment, and a program whose end falls into that moment stays unseen."""
+        Does not rely on "Pane is dead", which tmux may never draw: libutempter briefly replaces the SIGCHLD handler
+        when a terminal is closed, and tmux misses a program that exits just then.
+        """
         deadline = time.monotonic() + timeout
         while self._tmux("display-message", "-p", "-t", "walk", "#{pane_dead}").strip() != "1":
             if time.monotonic() > deadline:
@@ -121,21 +122,21 @@ class Tmux:
         """The first row that holds ``text``, or an empty one."""
         return next((row for row in self.screen().splitlines() if text in row), "")
 
-    def until(self, condition: Callable[[str], bool], what: str, timeout: float = PATIENCE) -> str:
-        """Waits until the screen fulfils a condition; the screen then."""
+    def until(self, condition: Callable[[str], bool], what: str, timeout: float = TIMEOUT) -> str:
+        """Waits until the screen meets a condition, and returns it."""
         deadline = time.monotonic() + timeout
         while True:
             screen = self.screen()
             if condition(screen):
                 return screen
             if time.monotonic() > deadline:
-                raise ScreenError(f"{what} did not come within {timeout} s; on screen:\n{screen}")
+                raise ScreenError(f"{what} did not appear within {timeout} s; on screen:\n{screen}")
             time.sleep(0.05)
 
-    def wait(self, text: str, timeout: float = PATIENCE) -> str:
+    def wait(self, text: str, timeout: float = TIMEOUT) -> str:
         """Waits until ``text`` is on the screen."""
         return self.until(lambda screen: text in screen, repr(text), timeout)
 
-    def gone(self, text: str, timeout: float = PATIENCE) -> str:
+    def gone(self, text: str, timeout: float = TIMEOUT) -> str:
         """Waits until ``text`` is off the screen."""
         return self.until(lambda screen: text not in screen, f"the end of {text!r}", timeout)

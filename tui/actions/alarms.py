@@ -10,8 +10,8 @@ _VIEW = frozenset({"alarms"})
 ALARMS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="alarm.go",
-        title="to the alarm",
-        help="Goes to what the alarm on the screen is about; of several, or without one, shows all alarms.",
+        title="go to alarm",
+        help="Goes to the object of the alarm on screen; with several or none, lists all alarms.",
         keys=("exclamation_mark",),
         low_priority=True,
         run=Calls("alarm-go"),
@@ -19,7 +19,7 @@ ALARMS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="alarm.list",
         title="alarms",
-        help="Shows what has rung since dnet-tui was started, and the rules.",
+        help="Shows the alarms that fired since dnet-tui started, and the rules.",
         group="Program",
         verb="alarms",
         run=Opens("alarms"),
@@ -27,7 +27,7 @@ ALARMS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="alarm.mute",
         title="mute",
-        help="Mutes the alarm until it is over, for an hour or always; one that is muted can ring again.",
+        help="Mutes the alarm until it resolves, for an hour or permanently; unmutes a muted alarm.",
         keys=("m",),
         low_priority=True,
         views=_VIEW,
@@ -38,7 +38,7 @@ ALARMS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="alarm.mute-all",
         title="mute all",
-        help="Mutes all open alarms until they are over.",
+        help="Mutes all open alarms until they resolve.",
         keys=("M",),
         low_priority=True,
         views=_VIEW,
@@ -48,8 +48,8 @@ ALARMS: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="alarm.try",
-        title="try it",
-        help="Tells of a made-up alarm in all ways that your rules use.",
+        title="test",
+        help="Sends a test alarm through every channel that your rules use.",
         keys=("t",),
         low_priority=True,
         views=_VIEW,

@@ -44,7 +44,7 @@ ARRANGE: tuple[ActionSpec, ...] = (
 
 
 def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
-    """Returns the sort actions: ``shift+letter`` per column with a sort key, ``F1`` and ``:sort``."""
+    """Returns the actions that sort tables: ``F1``, ``H``, ``:sort``, and the columns' ``shift+letter`` shortcuts."""
     actions = [
         _sort_action(table, column)
         for table in tables.values()
@@ -59,7 +59,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
         ActionSpec(
             id="sort.load",
             title="sort by load",
-            help="Sorts by CPU, then by memory, network and disk, then in the list's own order.",
+            help="Sorts by CPU, then by memory, network and disk, then in the default order.",
             keys=("H",),
             views=frozenset(table.id for table in tables.values() if _load_columns(table)),
             group="List",
@@ -71,7 +71,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
         ActionSpec(
             id="sort.next",
             title="next sort column",
-            help="Sorts by the next column; after the last one, in the list's own order.",
+            help="Sorts by the next column; after the last one, in the default order.",
             keys=("f1",),
             views=views,
             group="List",
@@ -80,7 +80,7 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
         ActionSpec(
             id="sort.by",
             title="sort by",
-            help="Sorts by a column; once more reverses the order.",
+            help="Sorts by a column; repeat to reverse the order.",
             views=views,
             group="List",
             verb="sort",
@@ -114,7 +114,7 @@ def _sort_action(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
     return ActionSpec(
         id=f"sort.{table.id}.{column.id}",
         title=f"sort by {label}",
-        help=f"Sorts {table.title} by {label}; once more reverses the order.",
+        help=f"Sorts {table.title} by {label}; repeat to reverse the order.",
         keys=(column.sort_key.upper(),),
         views=frozenset({table.id}),
         group="List",
@@ -139,7 +139,7 @@ def _next_load(tables: Tables) -> Callable[[ActionContext], None]:
 
 
 def _sort_after(context: ActionContext, columns: list[Column[Any]]) -> None:
-    """Sorts by the next column, or in the default order after the last one."""
+    """Sorts the table by the column after the current sort column; after the last, restores the default order."""
     ids = [*(column.id for column in columns), ""]
     at = ids.index(context.location.sort) + 1 if context.location.sort in ids[:-1] else 0
     context.ui.go(replace(context.location, sort=ids[at], reverse=False), replace=True)

@@ -1,4 +1,4 @@
-"""Packet capture actions: ``V`` on rows, ``:capture`` with names, and the keys of the packet list."""
+"""Packet capture actions: the ``V`` key for the selected rows, the ``:capture`` command, and the packet list's keys."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ def _open(context: ActionContext) -> None:
 
 
 def _parse_arguments(context: ActionContext) -> tuple[tuple[Key, ...], str]:
-    """Parses names and options; without names, uses the selected rows. Raises ``ValueError`` on bad input."""
+    """Parses the arguments of ``:capture`` into the objects to capture and the capture page's option string.
+
+    Without names, the selected rows are used. Raises ``ValueError`` on bad input.
+    """
     from backends.capture.options import CaptureOptions
 
     names, options = CaptureOptions.parse(context.arguments)
@@ -39,7 +42,7 @@ def _parse_arguments(context: ActionContext) -> tuple[tuple[Key, ...], str]:
 def _preview(context: ActionContext) -> str:
     keys, _ = _parse_arguments(context)
     names = " and ".join(name_of(context.snapshot, key) for key in keys)
-    return f"Shows and saves what the containers of {names} send and receive."
+    return f"Shows and saves the packets of the containers of {names}."
 
 
 def _capture(context: ActionContext) -> None:
@@ -55,7 +58,7 @@ CAPTURING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="capture",
         title="capture",
-        help="Shows the packets of its containers, and saves them; of marked rows, those between them.",
+        help="Shows and saves the packets of its containers; with marked rows, the packets between them.",
         keys=("V",),
         low_priority=True,
         kinds=frozenset(CAPTURE_KINDS),
@@ -66,7 +69,7 @@ CAPTURING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="capture.of",
         title="capture",
-        help="Shows and saves packets; of several names, those between them.",
+        help="Shows and saves packets; with several names, the packets between them.",
         group="Object",
         verb="capture",
         arguments="[NAME ...] [--port PORT] [--bytes N]",
@@ -76,26 +79,19 @@ CAPTURING: tuple[ActionSpec, ...] = (
     page_action(
         "capture.pause",
         "pause",
-        "Stops the list, or lets it go on; the file goes on.",
+        "Pauses or resumes the list; the file is still written.",
         "space",
         low_priority=True,
         footer=1,
     ),
+    page_action("capture.plain", "ACKs", "Shows or hides bare TCP ACKs.", "a", low_priority=True, footer=2),
     page_action(
-        "capture.plain", "acknowledgements", "Shows or hides plain acknowledgements.", "a", low_priority=True, footer=2
-    ),
-    page_action(
-        "capture.trace",
-        "trace",
-        "Finds out why the packet's connection does not work.",
-        "T",
-        low_priority=True,
-        footer=3,
+        "capture.trace", "trace", "Diagnoses why the packet's connection fails.", "T", low_priority=True, footer=3
     ),
     page_action(
         "capture.file",
-        "another file",
-        "Ends the file, and writes what follows to another one.",
+        "new file",
+        "Closes the capture file and continues in a new one.",
         "w",
         low_priority=True,
         footer=4,

@@ -52,23 +52,23 @@ def is_change(line: str) -> bool:
 
 
 class LinePreview(Struct, frozen=True):
-    """Preview of a docker command, computed from the snapshot without querying the engine."""
+    """Text that tells the user what a typed docker command would do, computed without querying the engine."""
 
     text: str
-    """One sentence."""
+    """One sentence that describes the command's effect, or its first error."""
     invalid: bool = False
     start: int = -1
-    """Offset of the error in the line."""
+    """Offset in the typed command at which the error starts; -1 if there is no position."""
     end: int = -1
 
 
-#: By command noun, the kind that must be listed before a preview is possible.
+#: #: For ``docker service`` and ``docker node`` commands, the kind that must be loaded before a preview is possible.
 _REQUIRED_KIND: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
-_NEEDS_ENGINE = "The engine is asked first what it does."
+_NEEDS_ENGINE = "The plan needs a query to the engine first."
 
 
 def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
-    """Returns a one-sentence plan for a line, or its first error and the position of that error."""
+    """Returns a one-sentence preview of a docker command, or its first error and that error's position."""
     from backends.change.cli.environment import CommandEnvironment
     from backends.change.cli.flag_error import BadCommand
     from backends.change.cli.positions import position_of
@@ -98,11 +98,11 @@ def preview_line(line: str, snapshot: Snapshot) -> LinePreview:
     required = _REQUIRED_KIND.get(result.command.split()[1])
     if not result.lines or not predictable or (required is not None and required not in snapshot.listed):
         return LinePreview(_NEEDS_ENGINE)
-    return LinePreview(result.message + " Is refused until its name is typed." * result.fatal)
+    return LinePreview(result.message + " Requires typing its name to confirm." * result.fatal)
 
 
 def _can_predict(request: Prune, snapshot: Snapshot) -> bool:
-    """Returns whether the snapshot lists everything that can protect an object from a prune."""
+    """Returns whether the snapshot has enough data to predict what a prune would remove."""
     from backends.change.image.prune import needs_engine
     from backends.change.image.requests import ImagePrune
 
@@ -133,6 +133,8 @@ def _image(context: ActionContext) -> ChangeLines:
     args = context.arguments
     if not args or len(args) > 2:
         raise ValueError(":image takes [SERVICE] IMAGE, such as web nginx:1.28.")
+    if len(args) == 1 and any(service.name == args[0] for service in context.snapshot.services.values()):
+        raise ValueError(f"{args[0]} is a service; add the image. For an image of that name, write {args[0]}:latest.")
     return _service_lines(context, "image", args[:-1], "update", "--image", args[-1])
 
 
@@ -141,7 +143,7 @@ def _restart(context: ActionContext) -> ChangeLines:
 
 
 def rollback(context: ActionContext) -> ChangeLines:
-    """Builds a rollback command for each service."""
+    """Builds ``docker service rollback`` commands for the named service, or else for the selected services."""
     return _service_lines(context, "rollback", context.arguments, "rollback")
 
 
@@ -155,7 +157,7 @@ def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *com
 
 
 def _services(context: ActionContext, verb: str) -> tuple[Key, ...]:
-    """Returns the selected services, for a verb given without a name."""
+    """Returns the selected services; raises ``ValueError``, naming the command ``verb``, if none are selected."""
     if not context.targets or any(key.kind is not Kind.SERVICE for key in context.targets):
         raise ValueError(f":{verb} needs the name of a service.")
     return context.targets
@@ -218,7 +220,7 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     """Returns the tags to remove from an image.
 
-    That is all of them, which deletes the image. If containers use it, only the tags that none was created from.
+    Normally these are all its tags, which deletes the image. Tags from which existing containers were created are kept.
     """
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
@@ -228,8 +230,8 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     containers = relations(snapshot).users(key).containers
     in_use = {with_tag(short_image(container.image)) for container in containers}
     # A container whose tag now points to another image references only the ID: keep one tag for it.
-    kept = in_use.intersection(tags) or set(tags[:1] if containers else ())
-    removable = [tag for tag in tags if tag not in kept] or tags
+    tags_to_keep = in_use.intersection(tags) or set(tags[:1] if containers else ())
+    removable = [tag for tag in tags if tag not in tags_to_keep] or tags
     # The containerd store removes app:1@sha256:… together with app:1.
     refused = (
         image_removal(removable, seen_from(snapshot, key.id.partition("/")[0])).refused if len(removable) > 1 else {}
@@ -238,7 +240,7 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
 
 
 def name_in_line(snapshot: Snapshot, key: Key) -> str:
-    """Returns the name if it is unique within its kind, else the ID."""
+    """Returns an object's name if that is unique within its kind, else its ID."""
     name = name_of(snapshot, key)
     return name if find(snapshot, name, (key.kind,)) == key else key.id
 
@@ -279,10 +281,11 @@ def _service(
     arguments: str = "[SERVICE]",
     footer: int,
     when: Callable[[ActionContext], Applies] = can_change_row,
+    views: Iterable[str] = ("services",),
 ) -> ActionSpec:
-    """Builds a service action.
+    """Builds an action on services, with both a key and a ``:`` command.
 
-    The key acts on the selected rows, after ``prompt`` if given; the verb also takes a name.
+    The key acts on the selected rows, after showing ``prompt`` if given. The command also accepts a service name.
     """
     return ActionSpec(
         id=f"service.{name}",
@@ -291,7 +294,7 @@ def _service(
         keys=(key,),
         kinds=_SERVICE,
         several=True,
-        views=frozenset({"services"}),
+        views=frozenset(views),
         verb=verb or name,
         arguments=arguments,
         footer=footer,
@@ -327,7 +330,15 @@ CHANGING: tuple[ActionSpec, ...] = (
     _service(
         "restart", "restart", "Restarts all tasks of the service, following its update policy.", "r", _restart, footer=4
     ),
-    _service("rollback", "roll back", "Rolls the service back to its previous spec.", "ctrl+l", rollback, footer=7),
+    _service(
+        "rollback",
+        "roll back",
+        "Rolls the service back to its previous spec.",
+        "ctrl+l",
+        rollback,
+        footer=7,
+        views=("services", "overview", "why"),
+    ),
     _service(
         "remove",
         "remove",

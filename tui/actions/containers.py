@@ -1,4 +1,4 @@
-"""Container actions on any node, and removal or duplication of objects that need only one docker command."""
+"""Actions on containers, such as stop and restart, and the generic actions that remove or duplicate an object."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _REMOVABLE = (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET,
 
 def _exists(context: ActionContext) -> Applies:
     key = context.target
-    return (key is not None and get(context.snapshot, key) is not None) or "it is gone"
+    return (key is not None and get(context.snapshot, key) is not None) or "it no longer exists"
 
 
 def _containers(context: ActionContext, verb: str) -> tuple[Key, ...]:
@@ -72,7 +72,7 @@ def _top_preview(context: ActionContext) -> str:
 
 
 def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset()) -> LineBuilder:
-    """Returns a function that builds the docker commands for containers.
+    """Returns a function that builds ``docker VERB`` commands, such as ``docker stop``, for the chosen containers.
 
     ``other`` replaces ``verb`` if no container is in one of ``states``, so that "stop" starts a stopped container.
     """
@@ -89,7 +89,7 @@ def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset
 def _spec(
     verb: str, title: str, help: str, key: str = "", lines: LineBuilder | None = None, footer: int = 0
 ) -> ActionSpec:
-    """Builds a container action. The key acts on the selected rows; the verb also takes names."""
+    """Builds an action on containers. Its key acts on the selected rows; its ``:`` command also accepts names."""
     return ActionSpec(
         id=f"container.{verb}",
         title=title,
@@ -114,7 +114,7 @@ def _remove(context: ActionContext) -> ChangeLines:
 
 
 def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], None]:
-    """Returns a handler that prefills the ``:`` line with a docker command for the row."""
+    """Returns an action handler that prefills the command line with ``docker ARGS NAME`` for the selected row."""
 
     def run(context: ActionContext) -> None:
         for line in lines_of(context.snapshot, context.targets, *args):
@@ -124,9 +124,7 @@ def prefill_command(*args: str, suffix: str = " ") -> Callable[[ActionContext], 
 
 
 def _duplicate(context: ActionContext) -> None:
-    """Prefills the ``:`` line with a command that duplicates the selected network or volume; the user replaces the
-    name.
-    """
+    """Prefills the command line with a ``docker … create`` command that copies the selected network or volume."""
     from backends.change.line import render
     from backends.change.network.reconstruct import recreate_request
     from backends.change.volume.verbs import recreate_volume_request
@@ -144,7 +142,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
     _spec(
         "stop",
         "stop, start",
-        "Stops the container; one that is stopped is started.",
+        "Stops the container, or starts it if it is stopped.",
         "s",
         _line_builder("stop", "start", RUNNING),
         footer=2,
@@ -153,14 +151,14 @@ CONTAINERS: tuple[ActionSpec, ...] = (
     _spec(
         "pause",
         "pause",
-        "Pauses the container; one that is paused goes on.",
+        "Pauses the container, or resumes it if it is paused.",
         "p",
         _line_builder("pause", "unpause", frozenset({"running"})),
     ),
-    _spec("unpause", "unpause", "Lets a paused container go on."),
-    _spec("restart", "restart", "Restarts the container, with the data it has.", "r", footer=3),
-    _spec("kill", "kill", "Kills the container at once; docker kill --signal sends another signal."),
-    _spec("wait", "wait", "Says when the container has stopped."),
+    _spec("unpause", "unpause", "Resumes a paused container."),
+    _spec("restart", "restart", "Restarts the container; its data is kept.", "r", footer=3),
+    _spec("kill", "kill", "Kills the container immediately; docker kill --signal sends another signal."),
+    _spec("wait", "wait", "Reports when the container has stopped."),
     ActionSpec(
         id="container.inside",
         title="processes",
@@ -199,7 +197,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="container.edit",
         title="edit limits",
-        help="Opens the command line to change memory, CPUs, processes and restart policy of the container.",
+        help="Opens the command line to change the container's memory, CPU and PIDs limits and restart policy.",
         keys=("E",),
         kinds=_CONTAINER,
         views=_CONTAINERS,
@@ -211,7 +209,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="object.remove",
         title="remove",
-        help="Removes it on its node, after showing what is lost and who uses it.",
+        help="Removes it from its node, after showing what is lost and what uses it.",
         keys=("ctrl+d",),
         kinds=frozenset(_REMOVABLE),
         several=True,
@@ -225,7 +223,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="object.duplicate",
         title="duplicate",
-        help="Opens the command line with the command that makes another one like this.",
+        help="Prefills the command line with a command that creates a duplicate.",
         keys=("D",),
         kinds=frozenset({Kind.NETWORK, Kind.VOLUME}),
         views=frozenset({"networks", "volumes"}),

@@ -9,10 +9,10 @@ from msgspec import Struct
 
 
 class CopyLine(Struct, frozen=True):
-    """Copy between this machine and a container."""
+    """A parsed ``cp`` command, which copies files between this machine and a container."""
 
     name: str
-    """The container, task or service."""
+    """Name of the container, task or service to copy from or to."""
     path: str
     """Path in the container."""
     local: str
@@ -37,17 +37,20 @@ def cp_arguments(line: str) -> str:
 
 
 def parse_copy(args: Sequence[str]) -> CopyLine:
-    """Parses a source and a target, one of them in a container. Raises ``ValueError`` on bad input."""
+    """Parses the arguments of ``cp``: options, a source and a target, exactly one of which is ``NAME:PATH``.
+
+    Raises ``ValueError`` on bad input.
+    """
     end = args.index("--") if "--" in args else len(args)
     if "-" in args:
-        raise ValueError("cp copies no streams; dnet-tui exec -i NAME -- tar x reads one")
+        raise ValueError("cp does not support streams; use dnet-tui exec -i NAME -- tar x")
     options = [_LONG.get(word, word) for word in args[:end] if word.startswith("-")]
     for option in options:
         if not re.fullmatch("-[Laq]+", option):
-            raise ValueError(f"cp takes no {option}; it has -L (follow a link) and -a (set the owner)")
+            raise ValueError(f"cp does not support {option}; use -L (follow a link) or -a (set the owner)")
     args = [*(word for word in args[:end] if not word.startswith("-")), *args[end + 1 :]]
     if "" in args:
-        raise ValueError("a path is empty; . is the current folder")
+        raise ValueError("a path is empty; use . for the current directory")
     if len(args) != 2:
         raise ValueError("cp needs a source and a target: cp NAME:PATH LOCAL, or cp LOCAL NAME:PATH")
     source, target = (_split_container_path(word) for word in args)
@@ -63,6 +66,9 @@ def parse_copy(args: Sequence[str]) -> CopyLine:
 
 
 def _split_container_path(arg: str) -> tuple[str, str] | None:
-    """Splits ``NAME:PATH``. A local path that contains a colon must start with ``/``, ``.`` or ``~``."""
+    """Splits ``NAME:PATH`` into name and path; returns ``None`` for a local path.
+
+    A local path that contains a colon must start with ``/``, ``.`` or ``~``.
+    """
     name, colon, path = arg.partition(":")
     return (name, path) if colon and not arg.startswith(("/", ".", "~")) else None

@@ -1,4 +1,4 @@
-"""Text that ``c`` copies for an object: its name, its ID, or the ``docker …`` command that shows it."""
+"""Text that the ``c`` key copies to the clipboard: an object's name, its ID, or a docker command that shows it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ COPIES: tuple[str, ...] = ("name", "id", "command")
 
 
 def copy_text(key: Key, snapshot: Snapshot, what: str = "name") -> str:
-    """Returns an object's ``name`` as docker commands accept it, its full ``id``, or its ``command``."""
+    """Returns the clipboard text for an object. ``what`` is ``name``, ``id`` or ``command`` (see ``show_command``)."""
     if what == "id":
         return _id(key, snapshot)
     if what == "command":
@@ -20,7 +20,7 @@ def copy_text(key: Key, snapshot: Snapshot, what: str = "name") -> str:
 
 
 def show_command(key: Key, snapshot: Snapshot) -> str:
-    """Returns the ``docker …`` command that shows the object."""
+    """Returns the docker command that shows an object, such as ``docker service inspect web``."""
     if key.kind is Kind.STACK:
         return command_line("docker stack services", key.id)
     if key.kind is Kind.PROJECT:

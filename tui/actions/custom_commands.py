@@ -1,4 +1,4 @@
-"""Custom commands: local programs that run for a row, with its fields as arguments."""
+"""Custom commands: local programs that are run with the selected row's fields as arguments."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ class CustomCommand:
 
     name: str
     run: tuple[str, ...]
-    """The program and its arguments. No shell is involved, so a field never splits an argument."""
+    """The program and its arguments. No shell is involved, so substituted fields are not word-split."""
     title: str = ""
     key: str = ""
     where: tuple[str, ...] = ("containers",)
-    """Lists whose rows it applies to."""
+    """IDs of the lists in which the command is available."""
     ask: bool = False
     changes: bool = True
-    """Whether a read-only session refuses it."""
+    """True if the command may make changes, and is therefore refused in a read-only session."""
 
     def __call__(self, context: ActionContext) -> None:
         context.ui.prompt("own-command", *context.targets[:1], label=self.name)
@@ -51,17 +51,17 @@ class CustomCommand:
 
 
 def unknown_field(word: str) -> str:
-    """Returns the first unknown field in an argument; empty if all are known."""
+    """Returns the name of the first ``{placeholder}`` in an argument that is not in ``FIELDS``; empty if none."""
     return next((name for name in _FIELD.findall(word) if name not in FIELDS), "")
 
 
 def custom_actions(commands: Mapping[str, CustomCommand]) -> Iterator[ActionSpec]:
-    """Yields an action with a ``:`` verb for each command."""
+    """Yields an action for each custom command, so that it can be run as ``:NAME``."""
     for name, command in commands.items():
         yield ActionSpec(
             id=f"own.{name}",
             title=command.title or name,
-            help=f"Runs {command.run[0]}, a command of your configuration.",
+            help=f"Runs {command.run[0]}, a custom command from your configuration.",
             kinds=frozenset(kind for view in command.where for kind in VIEWS[view].kinds),
             views=frozenset(command.where),
             verb=name,

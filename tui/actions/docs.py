@@ -17,16 +17,16 @@ from tui.actions.views import LISTS, VIEWS, title
 
 _HEAD = """# Keys and commands
 
-Made from the live actions by `python -m tui.actions.docs`; a test holds it current. Inside dnet-tui `?` shows the
-same for what is focused, and says why a key does not apply. `id` is the name for `[keys]` in `config.toml`;
-a part before a dot stands for all that begin with it.
+Generated from the actions by `python -m tui.actions.docs`; a test keeps it up to date. In dnet-tui, `?` shows the
+same keys for the focused view, and why a key is unavailable. `id` is the name to use under `[keys]` in `config.toml`;
+the part before a dot selects all actions with that prefix.
 """
 
-_OWN = """## Where one types, and at secrets
+_OWN = """## Text input and secrets
 
-These pages take keys before all others. No character can be bound where one types; a key that is taken in the same
-place is refused like any other. `^q`, `^p` and `F9` hold everywhere, and so do these keys in what is typed: `←` `→`
-`home` `end` `^a` `^u` `^k` `^w`, unless the page has another use for one.
+These pages handle keys first. Printable characters cannot be bound in text input; a key already bound in the same
+context is rejected as usual. `^q`, `^p` and `F9` work everywhere, and these keys work in any text input: `←` `→`
+`home` `end` `^a` `^u` `^k` `^w`, unless the page uses them for something else.
 """
 
 _GROUPS: tuple[tuple[str, str], ...] = (
@@ -41,7 +41,7 @@ _GROUPS: tuple[tuple[str, str], ...] = (
 
 
 def docs(tables: Tables) -> str:
-    """Returns the page as Markdown."""
+    """Returns the contents of ``docs/keys.md``, the reference of all keys and commands."""
     actions = [
         action for action in actions_for(tables) if not action.id.startswith("sort.") or "." not in action.id[5:]
     ]
@@ -50,11 +50,11 @@ def docs(tables: Tables) -> str:
         rows = [_row(action) for action in actions if action.heading == group and not action.mode]
         if rows:
             parts.append(
-                f"## {heading}\n\n| Key | `:` | Where | Does | id |\n|--|--|--|--|--|\n" + "\n".join(rows) + "\n"
+                f"## {heading}\n\n| Key | `:` | Where | Action | id |\n|--|--|--|--|--|\n" + "\n".join(rows) + "\n"
             )
     parts.append(_mode_section([action for action in actions if action.mode]))
     parts.append(_sorting(tables))
-    parts.append("## Filter\n\n| Write | Shows rows where |\n|--|--|\n" + "\n".join(_filter_rows()) + "\n")
+    parts.append("## Filter\n\n| Filter | Shows rows where |\n|--|--|\n" + "\n".join(_filter_rows()) + "\n")
     parts.append("## Presets\n\n" + "\n".join(_presets()) + "\n")
     return "\n".join(part for part in parts if part)
 
@@ -68,7 +68,7 @@ def _row(action: ActionSpec) -> str:
 
 
 def _mode_section(actions: Sequence[ActionSpec]) -> str:
-    rows = [_OWN, "| Key | Where | Does | id |", "|--|--|--|--|"]
+    rows = [_OWN, "| Key | Where | Action | id |", "|--|--|--|--|"]
     for action in actions:
         mode = MODES[action.mode]
         heading = mode.title if mode.title == title(mode.view) else f"{title(mode.view)}: {mode.title.lower()}"
@@ -98,7 +98,7 @@ def _sorting(tables: Tables) -> str:
     if not rows:
         return ""
     return (
-        "## Sort orders\n\nThe same key again reverses the order.\n\n| List | Keys |\n|--|--|\n"
+        "## Sort orders\n\nPress the key again to reverse the order.\n\n| List | Keys |\n|--|--|\n"
         + "\n".join(rows)
         + "\n"
     )
@@ -110,7 +110,7 @@ def _filter_rows() -> Iterable[str]:
 
 
 def _presets() -> Iterable[str]:
-    yield '`keymap = "k9s"` is the default. What the others change:'
+    yield '`keymap = "k9s"` is the default. The other presets change these keys:'
     yield ""
     yield "| Preset | id | Keys |"
     yield "|--|--|--|"
@@ -125,7 +125,7 @@ def _cell(text: str) -> str:
 
 
 def main() -> None:
-    """Writes the page, to the path in the first argument if given."""
+    """Writes ``docs/keys.md``, or the file given as the first command-line argument."""
     from tui.tables.registry import TABLES
 
     path = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).parents[2] / "docs" / "keys.md"

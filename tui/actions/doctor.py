@@ -9,14 +9,14 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_doctor_row(context: ActionContext) -> Applies:
-    return True if context.target == DOCTOR else "only what the doctor has found opens its page"
+    return True if context.target == DOCTOR else "only available on the doctor's findings"
 
 
 DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="doctor",
         title="doctor",
-        help="Examines the networks of all nodes: ports, overlays, names, packet filters, load balancers.",
+        help="Checks networking on all nodes: ports, overlays, DNS, firewalls, load balancers.",
         group="Program",
         verb="doctor",
         run=Opens("doctor"),
@@ -24,7 +24,7 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="open.doctor",
         title="evidence",
-        help="Shows the evidence for what the doctor has found, and the mend.",
+        help="Shows the evidence for the doctor's findings, and the fix.",
         keys=("enter",),
         low_priority=True,
         kinds=frozenset({Kind.SWARM}),
@@ -38,14 +38,14 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     ),
     page_action(
         "doctor.copy",
-        "copy the mend",
-        "Copies the command that mends it.",
+        "copy fix",
+        "Copies the command that fixes the problem.",
         "c",
         call="copy-command",
         panes=frozenset({"list"}),
         footer=2,
         low_priority=True,
     ),
-    page_action("doctor.trace", "trace", "Traces between two that suffer from it.", "T", footer=4, low_priority=True),
-    page_action("doctor.run", "run again", "Examines everything again.", "r", footer=3, low_priority=True),
+    page_action("doctor.trace", "trace", "Traces between two affected containers.", "T", footer=4, low_priority=True),
+    page_action("doctor.run", "run again", "Runs all checks again.", "r", footer=3, low_priority=True),
 )

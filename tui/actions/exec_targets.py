@@ -1,4 +1,4 @@
-"""Finds the containers of an object that a shell can be opened in, on this node or a reachable one."""
+"""Finds the running containers of a service, task or container in which a command can be executed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class ExecTarget(Struct, frozen=True):
     key: Key
     """Key of the container, or of its task if the container is not listed yet."""
     name: str
-    """Short name: ``webapp1.2``."""
+    """Short display name, such as ``web.2``."""
     node_id: str = ""
     health: str = ""
     """``healthy``, ``starting`` or ``unhealthy``; empty if unknown or without a health check."""
@@ -32,27 +32,33 @@ class ExecTarget(Struct, frozen=True):
     address: str = ""
     """IP address without prefix length; empty if unknown."""
     task_id: str = ""
-    """ID of the swarm task; stays the same once the container is listed."""
+    """ID of the container's swarm task.
+
+    It is a stable identifier, whereas ``key`` changes from the task's key to the container's once that is loaded.
+    """
 
     def is_same(self, other: ExecTarget) -> bool:
-        """Returns whether both are the same container; a replacement with the same name is not."""
+        """Returns whether both targets are the same container, rather than merely having the same name."""
         return self.key == other.key or (self.task_id != "" and self.task_id == other.task_id)
 
 
 def exec_targets(
     snapshot: Snapshot, key: Key, *, can_connect: bool, needs: str = "this needs"
 ) -> tuple[ExecTarget, ...] | str:
-    """Returns the containers of ``key``, healthy ones first, then local ones.
+    """Returns the running containers of the service, task or container ``key``; healthy first, then local.
 
     ``can_connect`` means that other nodes are connected on demand. If there is no usable container, returns the reason
-    as a message fragment; ``needs`` names what requires a running one.
+    as a message fragment. ``needs`` is the phrase in that message for what requires a running container, e.g. ``a shell
+    needs``.
     """
     name = name_of(snapshot, key)
     match key.kind:
         case Kind.CONTAINER:
             container = snapshot.containers.get(key.id)
             target = (
-                f"{name} is gone" if container is None else _of_container(snapshot, container, name, can_connect, needs)
+                f"{name} no longer exists"
+                if container is None
+                else _of_container(snapshot, container, name, can_connect, needs)
             )
         case Kind.TASK:
             target = _of_task(snapshot, key, name, can_connect, needs)
@@ -66,7 +72,7 @@ def exec_targets(
 def skipped_replicas(
     snapshot: Snapshot, key: Key, targets: Sequence[ExecTarget], *, can_connect: bool
 ) -> tuple[str, ...]:
-    """Returns a reason for each running replica of a service that is not among ``targets``."""
+    """Returns, for each running replica that is not in ``targets``, the reason why it was skipped."""
     if key.kind is not Kind.SERVICE:
         return ()
     related = relations(snapshot)
@@ -82,24 +88,24 @@ def skipped_replicas(
 
 
 def tasks_unlisted(snapshot: Snapshot, key: Key) -> bool:
-    """Returns whether a service's tasks are not listed yet, so its nodes are unknown."""
+    """Returns whether ``key`` is a service whose tasks have not been loaded yet, so its nodes are unknown."""
     service = snapshot.services.get(key.id) if key.kind is Kind.SERVICE else None
     return service is not None and Kind.TASK not in snapshot.listed and key.id not in snapshot.tasks_of
 
 
 def unreachable_reason(snapshot: Snapshot, node_id: str, can_connect: bool) -> str:
-    """Returns why a node's engine is unreachable; empty if it is reachable or may be once connected."""
+    """Returns why a node's engine is unreachable; empty if it is reachable or can be connected on demand."""
     if is_connected(snapshot, node_id):
         return ""
     name = snapshot.node_name(node_id)
     link = snapshot.links.get(node_id)
     if not can_connect:
         reason = link.problem.removesuffix(".") if link is not None else ""
-        return f"{name}, which is not reached from here" + (f": {reason}" if reason else "")
+        return f"{name}, which is unreachable from here" + (f": {reason}" if reason else "")
     if link is None or link.state is LinkState.CONNECTING:
         return ""
-    problem = link.problem.removesuffix(".") or "it does not answer"
-    return f"{name}, which is not reached: {problem}"
+    problem = link.problem.removesuffix(".") or "it does not respond"
+    return f"{name}, which is unreachable: {problem}"
 
 
 def _of_container(
@@ -109,7 +115,7 @@ def _of_container(
     if why:
         return f"{name} runs on {why}"
     if container.state != "running":
-        return f"{name} is {container.state}; {needs} a running one"
+        return f"{name} is {container.state}; {needs} a running container"
     task = relations(snapshot).task_of(container)
     return _exec_target(snapshot, task, container, name)
 
@@ -117,9 +123,9 @@ def _of_container(
 def _of_task(snapshot: Snapshot, key: Key, name: str, can_connect: bool, needs: str = "this needs") -> ExecTarget | str:
     task = snapshot.tasks.get(key.id)
     if task is None:
-        return f"{name} is gone"
+        return f"{name} no longer exists"
     if task.is_over or not task.container_id:
-        return f"{name} is {task.state}; {needs} a running one"
+        return f"{name} is {task.state}; {needs} a running task"
     container = relations(snapshot).container_of(task)
     if container is not None:
         return _of_container(snapshot, container, name, can_connect, needs)
@@ -127,14 +133,14 @@ def _of_task(snapshot: Snapshot, key: Key, name: str, can_connect: bool, needs: 
     if why:
         return f"{name} runs on {why}"
     if task.state != "running":
-        return f"{name} is {task.state}; {needs} a running one"
+        return f"{name} is {task.state}; {needs} a running task"
     return _exec_target(snapshot, task, None, name)
 
 
 def _of_service(snapshot: Snapshot, key: Key, name: str, can_connect: bool) -> tuple[ExecTarget, ...] | str:
     service = snapshot.services.get(key.id)
     if service is None:
-        return f"{name} is gone"
+        return f"{name} no longer exists"
     related = relations(snapshot)
     targets: dict[str, ExecTarget] = {}
     for container in related.containers_of(key.id):
@@ -159,12 +165,12 @@ def _of_service(snapshot: Snapshot, key: Key, name: str, can_connect: bool) -> t
         if len(unreachable) == 1:
             return f"{name} runs on {unreachable_reason(snapshot, unreachable.pop(), False)}"
         where = listing(sorted(snapshot.node_name(node_id) for node_id in unreachable))
-        return f"{name} runs on {where}, which are not reached from here"
+        return f"{name} runs on {where}, which are unreachable from here"
     if service.running and tasks_unlisted(snapshot, key):
         return f"the tasks of {name} are not listed yet; select it in Services and try again"
     if service.running:
-        return f"{name} has no replica on a node that is reached from here"
-    return f"no replica of {name} runs"
+        return f"{name} has no replica on a reachable node"
+    return f"no replica of {name} is running"
 
 
 def _exec_target(snapshot: Snapshot, task: Task | None, container: Container | None, name: str) -> ExecTarget:

@@ -27,9 +27,10 @@ def _container(context: ActionContext, key: Key) -> Key | str:
 
 
 def files_location(context: ActionContext, key: Key) -> Location | str:
-    """Returns the location that ``f`` opens, or the reason why there is none.
+    """Returns the file browser location for a container or volume, or the reason why it cannot be browsed.
 
-    That is a container's root, or a volume's mount point in a container, preferably a running one.
+    For a container, this is its root directory. For a volume, it is the mount point in a container, preferably a
+    running one.
     """
     if key.kind is not Kind.VOLUME:
         container_key = _container(context, key)
@@ -41,7 +42,7 @@ def files_location(context: ActionContext, key: Key) -> Location | str:
             if mount.name == name:
                 return Location("files", (container.key,), argument=mount.destination)
     command = command_line("docker create -v", f"{name}:/data", "IMAGE")
-    return f"no container has it; one that need not run would do: {command}"
+    return f"no container mounts it; create one (stopped is OK): {command}"
 
 
 def _can_open(context: ActionContext) -> Applies:
@@ -62,7 +63,10 @@ def short_name(snapshot: Snapshot, key: Key) -> str:
 
 
 def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:
-    """Parses the source and target of a copy. Raises ``ValueError`` on bad input."""
+    """Parses the arguments of ``:cp`` into the container's key, its short name and the parsed command.
+
+    Raises ``ValueError`` on bad input.
+    """
     copied = parse_copy(context.arguments)
     key = find(context.snapshot, copied.name, LOOKUP_ORDER)
     container = key if isinstance(key, str) else _container(context, key)
@@ -76,7 +80,7 @@ def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:
 def _preview(context: ActionContext) -> str:
     _, name, copied = _parse_arguments(context)
     if copied.into:
-        return f"Copies {copied.local} of this machine to {copied.path} in {name}."
+        return f"Copies {copied.local} on this machine to {copied.path} in {name}."
     return f"Copies {copied.path} in {name} to {copied.local} on this machine."
 
 
@@ -107,7 +111,7 @@ FILES: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="container.copy",
         title="copy files",
-        help="Copies a file or folder between this machine and a container on any node, as docker cp does.",
+        help="Copies a file or directory between this machine and a container on any node, as docker cp does.",
         group="Object",
         verb="cp",
         arguments="[-L] [-a] NAME:PATH LOCAL, or LOCAL NAME:PATH",
@@ -117,17 +121,17 @@ FILES: tuple[ActionSpec, ...] = (
     page_action(
         "files.open",
         "open",
-        "Opens the folder, or shows the text of the file.",
+        "Opens the directory, or shows the text of the file.",
         "enter",
         panes=frozenset({"list"}),
         footer=1,
         low_priority=True,
     ),
-    page_action("files.up", "folder above", "Goes to the folder above.", "backspace", "u", low_priority=True),
+    page_action("files.up", "parent", "Goes to the parent directory.", "backspace", "u", low_priority=True),
     page_action(
         "files.edit",
         "edit",
-        "Opens the file in your own editor, and writes it back with its owner and mode.",
+        "Opens the file in your editor and writes it back, keeping its owner and mode.",
         "e",
         footer=2,
         changes=True,
@@ -136,7 +140,7 @@ FILES: tuple[ActionSpec, ...] = (
     page_action(
         "files.out",
         "copy out",
-        "Copies the file or folder to this machine.",
+        "Copies the file or directory to this machine.",
         "o",
         footer=3,
         verb="get",
@@ -146,7 +150,7 @@ FILES: tuple[ActionSpec, ...] = (
     page_action(
         "files.in",
         "copy in",
-        "Copies a file or folder of this machine into the folder shown.",
+        "Copies a file or directory from this machine into the current directory.",
         "i",
         footer=4,
         verb="put",
@@ -155,6 +159,6 @@ FILES: tuple[ActionSpec, ...] = (
         low_priority=True,
     ),
     page_action(
-        "files.end", "end copy", "Ends the newest copy; nothing half done is left.", "ctrl+x", low_priority=True
+        "files.end", "cancel copy", "Cancels the latest copy; no partial files remain.", "ctrl+x", low_priority=True
     ),
 )

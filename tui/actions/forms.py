@@ -21,9 +21,10 @@ def opens_form(
     low_priority: bool = False,
     when: Callable[[ActionContext], Applies] | None = None,
 ) -> ActionSpec:
-    """Builds an action such as ``service.new``, ``service.edit`` or ``service.duplicate``.
+    """Builds the action that opens the form named ``form``.
 
-    ``new`` needs no selected row; ``edit`` is also available on the describe page.
+    ``id`` is ``KIND.new``, ``KIND.edit`` or ``KIND.duplicate``, such as ``service.new``. Editing and duplicating act on
+    the selected row; editing is also available on the describe page.
     """
     noun, _, operation = id.partition(".")
     of_row = operation != "new"
@@ -44,9 +45,9 @@ def opens_form(
 
 
 def _data_forms(noun: str) -> tuple[ActionSpec, ...]:
-    """Returns the form actions for configs or secrets."""
+    """Returns the "new" and "edit" actions for configs or secrets; ``noun`` is ``config`` or ``secret``."""
     new = f"Creates a {noun} from typed text, your editor or a file."
-    edit = f"Makes the next version of the {noun} in your editor, and moves its services over to it."
+    edit = f"Creates the next version of the {noun} in your editor, and updates its services to use it."
     return (
         opens_form(f"{noun}.new", f"{noun}-create", new, footer=2, low_priority=True),
         opens_form(f"{noun}.edit", f"{noun}-next", edit, footer=3, low_priority=True),
@@ -72,7 +73,7 @@ FORMS: tuple[ActionSpec, ...] = (
     opens_form(
         "service.new", "service-create", "Creates a service, checked against the cluster while you type.", footer=3
     ),
-    opens_form("service.edit", "service-edit", "Edits the service; says first what restarts.", footer=6),
+    opens_form("service.edit", "service-edit", "Edits the service; first shows what will restart.", footer=6),
     opens_form("service.duplicate", "service-duplicate", "Creates a service from the settings of this one."),
     *_data_forms("config"),
     *_data_forms("secret"),

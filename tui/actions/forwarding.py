@@ -17,7 +17,7 @@ from tui.actions.views import LIST_IDS
 from tui.details.container import container_name
 
 _VIEW = frozenset({"forwards"})
-_NEEDS = "a port needs"
+_NEEDS = "forwarding needs"
 _PORTS = re.compile(r"(\d{1,5})(?::(\d{1,5}))?", re.ASCII)
 
 
@@ -26,14 +26,14 @@ def parse_ports(text: str) -> tuple[int, int]:
     match = _PORTS.fullmatch(text)
     port, local = (int(part or 0) for part in match.groups()) if match else (0, 0)
     if not 0 < port < 65536 or local > 65535:
-        raise ValueError(f"{text} is no port; give PORT or PORT:LOCAL, such as 80:8080, each from 1 to 65535")
+        raise ValueError(f"{text} is not a valid port; use PORT or PORT:LOCAL, such as 80:8080, each from 1 to 65535")
     return port, local
 
 
 def explicit_ports(text: str, port: str, local: str) -> tuple[int, int]:
-    """Parses ``PORT[:LOCAL]`` together with ``--port`` and ``--local``, each of which may be empty.
+    """Returns (container port, local port) from a ``PORT[:LOCAL]`` argument and the ``--port`` and ``--local`` options.
 
-    Raises ``ValueError`` on bad input.
+    Each of the three may be empty. Raises ``ValueError`` on bad input.
     """
     for option, value in (("--port", port), ("--local", local)):
         if value and not (re.fullmatch(r"[0-9]{1,5}", value) and (option == "--port") <= int(value) < 65536):
@@ -58,15 +58,15 @@ def _can_forward(context: ActionContext) -> Applies:
 
 
 def _prompt(context: ActionContext) -> None:
-    """Prefills the command line with the container's first exposed port.
+    """Prefills the command line with ``forward`` and the container's lowest exposed port.
 
-    If it has none, ``--port`` stops completion from suggesting other containers.
+    If no port is exposed, prefills ``--port`` instead, so that completion does not suggest other containers.
     """
     declared = exposed(context.ui, context.snapshot, context.targets[0])
     context.ui.edit_command(f"forward {declared[0] if declared else '--port '}")
 
 
-class _Request(NamedTuple):
+class _ForwardRequest(NamedTuple):
     key: Key
     name: str
     port: int
@@ -96,7 +96,7 @@ def _split_options(arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]
     return positional, options
 
 
-def _parse_arguments(context: ActionContext) -> _Request:
+def _parse_arguments(context: ActionContext) -> _ForwardRequest:
     """Parses ``NAME PORT[:LOCAL]`` and options; without ``NAME``, uses the selected row.
 
     Raises ``ValueError`` on bad input.
@@ -118,13 +118,13 @@ def _parse_arguments(context: ActionContext) -> _Request:
         raise ValueError(targets)
     container = context.snapshot.containers.get(targets[0].key.id)
     name = container_name(container, context.snapshot) if container is not None else targets[0].name
-    return _Request(targets[0].key, name, port, local, "--all-users" in options)
+    return _ForwardRequest(targets[0].key, name, port, local, "--all-users" in options)
 
 
 def _preview(context: ActionContext) -> str:
     _, name, port, local, all_users = _parse_arguments(context)
     source = f"local port {local}" if local else "a local port"
-    users = "all users here" if all_users or sys.platform != "linux" else "you only"
+    users = "all local users" if all_users or sys.platform != "linux" else "you only"
     return f"Forwards {source} → port {port} of {name}, for {users}."
 
 
@@ -141,7 +141,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="container.forward",
         title="forward port",
-        help="Makes a TCP port of the container reachable on this machine, until dnet-tui ends.",
+        help="Makes a TCP port of the container reachable on this machine, until dnet-tui exits.",
         keys=("F",),
         low_priority=True,
         kinds=EXEC_KINDS,
@@ -164,7 +164,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="forward.list",
         title="forwards",
-        help="Shows the forwarded ports, with what passes through each.",
+        help="Shows the forwarded ports and their traffic.",
         group="Program",
         verb="forwards",
         run=Opens("forwards"),
@@ -175,7 +175,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
     page_action(
         "forward.copy",
         "copy address",
-        "Copies the address on this machine. Works over SSH.",
+        "Copies the local address. Works over SSH.",
         "c",
         views=_VIEW,
         low_priority=True,

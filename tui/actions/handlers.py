@@ -11,7 +11,7 @@ from tui.locations import Location
 
 
 class Calls(Struct, frozen=True):
-    """Calls a named handler of the screen, or of its dialog or page, with the verb's arguments."""
+    """Action handler that calls a named method of the screen, dialog or page with the ``:`` command's arguments."""
 
     name: str
 
@@ -20,7 +20,7 @@ class Calls(Struct, frozen=True):
 
 
 class Opens(Struct, frozen=True):
-    """Opens a view or page without a scope."""
+    """Action handler that opens a view or page that is not tied to a selected object."""
 
     view: str
 
@@ -29,7 +29,7 @@ class Opens(Struct, frozen=True):
 
 
 class OpensForm(Struct, frozen=True):
-    """Opens a form by its ID in ``tui.forms.registry``; with ``of_row``, for the selected row."""
+    """Action handler that opens a form from ``tui.forms.registry``; with ``of_row``, for the selected row."""
 
     form: str
     of_row: bool = False
@@ -39,7 +39,7 @@ class OpensForm(Struct, frozen=True):
 
 
 class Prompts(Struct, frozen=True):
-    """Opens the named prompt or dialog that collects the rest of a change."""
+    """Action handler that opens the named prompt or dialog to ask for a change's remaining parameters."""
 
     name: str
 
@@ -48,7 +48,7 @@ class Prompts(Struct, frozen=True):
 
 
 class MakesChange(Struct, frozen=True):
-    """Builds the docker commands for the selected rows and runs them as a change."""
+    """Action handler that builds docker commands for the selected rows and submits them to be confirmed and run."""
 
     lines: LineBuilder
 
@@ -72,9 +72,10 @@ def page_action(
     low_priority: bool = False,
     changes: bool = False,
 ) -> ActionSpec:
-    """Builds an action that a page implements.
+    """Builds an action whose handler is a method of a page.
 
-    By default, ``files.up`` calls ``files-up`` in the view ``files``; ``call`` and ``views`` override that.
+    The handler's name and the view are derived from ``id``: ``files.up`` calls ``files-up`` in the view ``files``.
+    ``call`` and ``views`` override them.
     """
     return ActionSpec(
         id=id,
@@ -95,13 +96,13 @@ def page_action(
 
 
 def needs_manager(context: ActionContext) -> Applies:
-    """Returns whether the swarm can be changed from here: a manager responds and there is a leader."""
+    """Returns ``True`` if a manager responds and the swarm has a leader; otherwise a description of the problem."""
     return context.snapshot.manager_problem.rstrip(".") or True
 
 
 def can_change_row(context: ActionContext) -> Applies:
-    """Returns whether the row still exists and can be changed from here."""
+    """Returns ``True`` if the selected row's object still exists and can be changed; otherwise the reason why not."""
     key = context.target
     if key is not None and get(context.snapshot, key) is None:
-        return f"the {key.kind.value} is gone"
+        return f"the {key.kind.value} no longer exists"
     return True if key is not None and key.kind is Kind.NETWORK else needs_manager(context)

@@ -10,7 +10,7 @@ from tui.actions.objects import name_of
 from tui.actions.opening import GoTo, scope_with
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, PAGE_IDS, TEXT_IDS
-from tui.details.task import slot_mates
+from tui.details.task import other_tasks_in_slot
 from tui.locations import Location
 
 #: Kinds that can be inspected.
@@ -22,7 +22,9 @@ _MAX_LOGS = 60
 def _logs(context: ActionContext) -> None:
     first, *more = context.targets
     if len(more) >= _MAX_LOGS:
-        context.ui.show_message(f"{_MAX_LOGS} logs can be followed at once; {len(more) + 1} rows are marked.", bad=True)
+        context.ui.show_message(
+            f"At most {_MAX_LOGS} logs can be followed at once; {len(more) + 1} rows are marked.", bad=True
+        )
         return
     context.ui.go(Location("logs", scope_with(context.location, first), also=tuple(more)))
 
@@ -33,15 +35,18 @@ def _json(context: ActionContext) -> None:
 
 
 def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
-    """Returns a task's predecessor in its slot, or a service's most recently ended task, or the reason why there is
-    none.
+    """Returns the task whose log "previous logs" shows, or the reason why there is none.
+
+    For a task, this is its predecessor in the same slot; for a service, the task that ended most recently.
     """
     name = name_of(snapshot, key)
     if key.kind is Kind.TASK:
         task = snapshot.tasks.get(key.id)
         if task is None:
-            return f"{name} is gone"
-        same = [other for other in slot_mates(task, snapshot) if (other.created or 0.0) < (task.created or 0.0)]
+            return f"{name} no longer exists"
+        same = [
+            other for other in other_tasks_in_slot(task, snapshot) if (other.created or 0.0) < (task.created or 0.0)
+        ]
     else:
         same = [task for task in relations(snapshot).tasks_of(key.id) if task.is_over]
         if not same and Kind.TASK not in snapshot.listed and key.id not in snapshot.tasks_of:
@@ -49,7 +54,7 @@ def previous_task(snapshot: Snapshot, key: Key) -> Task | str:
     ran = [task for task in same if task.container_id]
     if ran:
         return max(ran, key=lambda task: (task.since or 0.0, task.created or 0.0))
-    return f"no task before {name} ran" if key.kind is Kind.TASK else f"no task of {name} has ended"
+    return f"no task ran before {name}" if key.kind is Kind.TASK else f"no task of {name} has ended"
 
 
 def _has_previous(context: ActionContext) -> Applies:
@@ -79,7 +84,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="logs",
         title="logs",
-        help="Follows the log; of a service, the logs of all its tasks.",
+        help="Follows the log; for a service, the logs of all its tasks.",
         keys=("l",),
         kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE}),
         several=True,
@@ -93,7 +98,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="logs.stack",
         title="logs",
-        help="Follows the logs of all its services or containers in one.",
+        help="Follows the merged logs of all its services or containers.",
         keys=("l",),
         kinds=frozenset({Kind.STACK, Kind.PROJECT}),
         several=True,
@@ -107,7 +112,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="logs.previous",
         title="previous logs",
-        help="Shows the log of the previous task: why it ended.",
+        help="Shows the log of the previous task, to see why it ended.",
         keys=("p",),
         kinds=frozenset({Kind.TASK, Kind.SERVICE}),
         views=LIST_IDS | {"describe", "yaml", "logs"},
@@ -120,7 +125,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="describe",
         title="describe",
-        help="Describes the object on a page of its own.",
+        help="Shows the object's details on a full page.",
         keys=("d",),
         kinds=INSPECTED | {Kind.STACK, Kind.PROJECT},
         views=LIST_IDS | {"yaml", "logs", "why"},
@@ -145,7 +150,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="json",
         title="json",
-        help="Shows all fields of the object as JSON, as the engine sends them.",
+        help="Shows all fields of the object as JSON, as the engine returns them.",
         keys=("J",),
         kinds=INSPECTED,
         views=LIST_IDS | {"describe", "logs"},
@@ -171,7 +176,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="copy.command",
         title="copy command",
-        help="Copies the docker command that shows the detail. Works over SSH.",
+        help="Copies the docker command that shows these details. Works over SSH.",
         keys=("c",),
         views=LIST_IDS,
         panes=frozenset({"detail"}),
@@ -182,7 +187,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="copy.secrets",
         title="copy with secrets",
-        help="Copies the docker command that creates the same object, with its passwords and tokens in clear.",
+        help="Copies the docker command that recreates the object, with passwords and tokens in plain text.",
         keys=("ctrl+y",),
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
         views=LIST_IDS | {"describe"},
@@ -193,8 +198,8 @@ INSPECTION: tuple[ActionSpec, ...] = (
 
 
 PAGE_KEYS: tuple[ActionSpec, ...] = (
-    page_action("logs.follow", "follow, stop", "Stops following, or goes to the end and follows again.", "s", footer=1),
-    page_action("logs.wrap", "wrap", "Wraps or cuts long lines.", "w", footer=2),
+    page_action("logs.follow", "follow", "Stops following, or jumps to the end and resumes.", "s", footer=1),
+    page_action("logs.wrap", "wrap", "Wraps or truncates long lines.", "w", footer=2),
     page_action("logs.time", "time", "Shows or hides timestamps.", "t", footer=3),
     page_action(
         "logs.since",
@@ -206,9 +211,16 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
         footer=4,
     ),
     page_action(
-        "logs.matching", "only hits", "Shows only lines that match the search, or all.", "F", footer=5, searching=True
+        "logs.matching",
+        "matches",
+        "Shows only lines that match the search, or all lines.",
+        "F",
+        footer=5,
+        searching=True,
     ),
-    page_action("logs.source", "next replica", "Switches between all replicas of a service and each alone.", "o"),
+    page_action(
+        "logs.source", "next replica", "Cycles through a service's replicas: all together, then one by one.", "o"
+    ),
     page_action(
         "logs.sources",
         "replicas",
@@ -217,19 +229,17 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
         footer=5,
         low_priority=True,
     ),
-    page_action(
-        "logs.raw", "raw", "Shows lines of JSON and logfmt as they are, or readable.", "r", footer=7, low_priority=True
-    ),
-    page_action("logs.mark", "mark", "Puts a mark after the newest line.", "m"),
-    page_action("logs.clear", "clear", "Clears the lines so far; new ones follow.", "C"),
-    page_action("all.again", "run again", "Runs the command again on all.", "r", footer=1),
+    page_action("logs.raw", "raw", "Shows JSON and logfmt lines raw or formatted.", "r", footer=7, low_priority=True),
+    page_action("logs.mark", "mark", "Inserts a mark after the newest line.", "m"),
+    page_action("logs.clear", "clear", "Clears the screen; new lines still appear.", "C"),
+    page_action("all.again", "run again", "Runs the command again on all targets.", "r", footer=1),
     page_action("all.edit", "edit command", "Puts the command into the command line.", "e", footer=2),
     page_action("all.differing", "only differences", "Shows only lines that differ, or all.", "F", footer=3),
     page_action("yaml.json", "as json", "Switches between YAML and JSON.", "J", call="toggle-json", footer=2),
     page_action(
         "yaml.secrets",
         "copy with secrets",
-        "Copies the whole YAML or JSON, with its passwords and tokens in clear.",
+        "Copies the whole YAML or JSON, with passwords and tokens in plain text.",
         "ctrl+y",
         call="copy-with-secrets",
         footer=11,
@@ -237,15 +247,15 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
     ),
     page_action(
         "page.next",
-        "next hit",
-        "Goes to the next hit of the search.",
+        "next match",
+        "Goes to the next search match.",
         "n",
         call="next-match",
         views=TEXT_IDS,
         footer=12,
     ),
     page_action(
-        "page.previous", "previous hit", "Goes to the previous hit.", "N", call="previous-match", views=TEXT_IDS
+        "page.previous", "previous match", "Goes to the previous match.", "N", call="previous-match", views=TEXT_IDS
     ),
     page_action(
         "page.copy",

@@ -20,7 +20,7 @@ JOURNAL: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="change.recover",
         title="unfinished changes",
-        help="Finishes or undoes a change of several steps that was interrupted; shows its plan first.",
+        help="Finishes or undoes an interrupted multi-step change; shows the plan first.",
         group="Program",
         verb="recover",
         changes=True,
@@ -29,7 +29,7 @@ JOURNAL: tuple[ActionSpec, ...] = (
     page_action(
         "journal.again",
         "repeat",
-        "Repeats the change, with the same question as before.",
+        "Repeats the change, with the same confirmation as before.",
         "R",
         "enter",
         footer=1,
@@ -38,7 +38,7 @@ JOURNAL: tuple[ActionSpec, ...] = (
     page_action(
         "journal.undo",
         "undo",
-        "Undoes the change: puts back the values before it. Asks like any change.",
+        "Undoes the change by restoring the previous values, with the usual confirmation.",
         "u",
         footer=2,
         changes=True,
@@ -46,7 +46,7 @@ JOURNAL: tuple[ActionSpec, ...] = (
     page_action(
         "journal.copy",
         "copy line",
-        "Copies the docker command; the journal keeps no secrets. Works over SSH.",
+        "Copies the docker command; the journal stores no secrets. Works over SSH.",
         "c",
         call="copy-command",
         panes=frozenset({"list"}),

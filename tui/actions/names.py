@@ -12,7 +12,7 @@ NAMES: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="names",
         title="names",
-        help="Shows what its resolver answers for each name that it may use, beside what the swarm means.",
+        help="Shows how each DNS name resolves in the container, next to the expected address.",
         keys=("e",),
         low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER}),
@@ -22,19 +22,13 @@ NAMES: tuple[ActionSpec, ...] = (
         run=GoTo("names"),
     ),
     page_action(
-        "names.trace",
-        "trace to it",
-        "Traces the way to what the name means.",
-        "enter",
-        "T",
-        low_priority=True,
-        footer=1,
+        "names.trace", "trace", "Traces the path to the name's target.", "enter", "T", low_priority=True, footer=1
     ),
-    page_action("names.ask", "ask again", "Asks for all names again.", "r", low_priority=True, footer=3),
+    page_action("names.ask", "re-query", "Resolves all names again.", "r", low_priority=True, footer=3),
     page_action(
         "names.copy",
-        "copy the mend",
-        "Copies the command that mends the fault; without a fault the name. Works over SSH.",
+        "copy fix",
+        "Copies the command that fixes the fault, or the name if there is no fault. Works over SSH.",
         "c",
         panes=frozenset({"list"}),
         low_priority=True,

@@ -35,7 +35,7 @@ def _can_go_back(context: ActionContext) -> Applies:
     location = context.location
     if context.ui.on_detail or location.scope or location.filter or location.faults or location.view in PAGE_IDS:
         return True
-    return "this is the top"
+    return "this is the top level"
 
 
 def _help(context: ActionContext) -> None:
@@ -50,7 +50,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="command",
         title="command line",
-        help="Opens the command line: for views, commands and docker commands.",
+        help="Opens the command line for views, commands and docker commands.",
         keys=("colon",),
         run=lambda context: context.ui.edit_command(""),
     ),
@@ -64,7 +64,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="filter",
         title="filter",
-        help="Filters the list while you type; esc shows all again.",
+        help="Filters the list as you type; esc clears the filter.",
         keys=("slash",),
         views=TABLE_IDS,
         footer=13,
@@ -73,7 +73,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="search",
         title="find",
-        help="Finds text on the page; n and N go from hit to hit.",
+        help="Finds text on the page; n and N go to the next and previous match.",
         keys=("slash",),
         views=TEXT_IDS | {"help"},
         group="Page",
@@ -83,7 +83,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="help",
         title="this help",
-        help="Shows the keys that work here, those of the focused list first; F9 works while typing, too.",
+        help="Shows the available keys, the focused list's first; F9 also works while typing.",
         keys=("question_mark", "f9"),
         verb="help",
         aliases=("keys",),
@@ -92,7 +92,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="back",
         title="back",
-        help="Leaves the detail for the list, else clears the filter, else closes the page, else goes one level up.",
+        help="Goes back: from the detail pane to the list, or clears the filter, closes the page, or goes up a level.",
         keys=("escape",),
         footer=8,
         when=_can_go_back,
@@ -101,7 +101,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="quit",
         title="quit",
-        help="Ends dnet-tui; the swarm is not affected. Asks once if a change is under way.",
+        help="Quits dnet-tui; the swarm is not affected. Asks to confirm if a change is in progress.",
         keys=("ctrl+q",),
         verb="quit",
         aliases=("q", "q!", "exit"),
@@ -110,7 +110,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="refresh",
         title="refresh",
-        help="Reads again what is on screen; reconnects at once if the connection is lost.",
+        help="Reloads the current view; reconnects immediately if the connection is lost.",
         keys=("ctrl+r", "f5"),
         verb="refresh",
         run=Calls("refresh"),
@@ -118,7 +118,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="save",
         title="save to a file",
-        help="Saves the list (tab-separated) or page to a file. In forms the same key sends.",
+        help="Saves the list (tab-separated) or page to a file. In forms, this key submits.",
         keys=("ctrl+s",),
         views=TABLE_IDS | TEXT_IDS,
         verb="save",
@@ -133,7 +133,7 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="view.more",
         title="Volumes, Images, …",
-        help="Goes to Volumes; again to Images, Configs, Secrets and Ports.",
+        help="Goes to Volumes; press again for Images, Configs, Secrets and Ports.",
         keys=("0",),
         group="Views",
         run=_more,
@@ -141,7 +141,7 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="history.back",
         title="previous view",
-        help="Goes back to the view before.",
+        help="Goes back to the previous view.",
         keys=("left_square_bracket",),
         group="Views",
         run=lambda context: context.ui.history(-1),
@@ -149,7 +149,7 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="history.forward",
         title="next view",
-        help="Goes forward again.",
+        help="Goes forward in the view history.",
         keys=("right_square_bracket",),
         group="Views",
         run=lambda context: context.ui.history(1),
@@ -190,8 +190,8 @@ PANES: tuple[ActionSpec, ...] = (
     ),
     _call(
         "pane.detail",
-        "detail bigger, off",
-        "Enlarges the detail, then hides it, then shows it as before.",
+        "resize detail",
+        "Cycles the detail pane: large, hidden, normal.",
         ("v",),
         "detail-size",
         group="Panes",
@@ -211,7 +211,7 @@ MOVES: tuple[ActionSpec, ...] = (
     _call("move.page-up", "page up", "Moves one screen up.", ("pageup",), "page-up"),
     _call("move.left", "columns left", "Scrolls to the columns on the left.", ("left",), "scroll-left"),
     _call("move.right", "columns right", "Scrolls to the columns on the right.", ("right",), "scroll-right"),
-    _call("mark.row", "mark", "Marks or unmarks the row, and goes down.", ("space",), "mark", views=_MARKABLE),
+    _call("mark.row", "mark", "Marks or unmarks the row, and moves down.", ("space",), "mark", views=_MARKABLE),
     _call(
         "mark.range",
         "mark to here",

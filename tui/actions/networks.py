@@ -25,10 +25,10 @@ def _container(context: ActionContext) -> Container | None:
 
 
 def _can_connect(context: ActionContext) -> Applies:
-    """Returns whether the container can be connected to another network."""
+    """Returns ``True`` if the selected container can be connected to another network; otherwise the reason."""
     container = _container(context)
     if container is None:
-        return "the container is gone"
+        return "the container no longer exists"
     mode = container.network_mode
     if mode in ("host", "none") or mode.startswith("container:"):
         return f"{container.name} shares the network of {mode.replace('container:', 'container ')}"
@@ -36,10 +36,10 @@ def _can_connect(context: ActionContext) -> Applies:
 
 
 def _accepts_containers(context: ActionContext) -> Applies:
-    """Returns whether containers can be connected to the network."""
+    """Returns ``True`` if containers can be connected to the selected network; otherwise the reason."""
     network = _network(context)
     if network is None:
-        return "the network is gone"
+        return "the network no longer exists"
     if network.ingress:
         return f"{network.name} carries published ports only"
     if network.config_only:
@@ -54,16 +54,18 @@ def _accepts_containers(context: ActionContext) -> Applies:
 def _is_ingress(context: ActionContext) -> Applies:
     network = _network(context)
     if network is None:
-        return "the network is gone"
+        return "the network no longer exists"
     return (
-        needs_manager(context) if network.ingress else "a network cannot be changed; only ingress is replaced in place"
+        needs_manager(context)
+        if network.ingress
+        else "a network cannot be changed; only ingress can be replaced in place"
     )
 
 
 def _removable(context: ActionContext) -> Applies:
     network = _network(context)
     if network is None:
-        return "the network is gone"
+        return "the network no longer exists"
     of_container = _scope_container(context)
     if of_container is None and network.name in ("bridge", "host", "none") and not network.is_swarm:
         return f"{network.name} is predefined and cannot be removed"
@@ -71,13 +73,13 @@ def _removable(context: ActionContext) -> Applies:
 
 
 def _scope_container(context: ActionContext) -> Key | None:
-    """Returns the container whose networks are listed, if any."""
+    """If the current view lists the networks of one container, returns that container's key; otherwise ``None``."""
     scope = context.location.scope[-1] if context.location.scope else None
     return scope if scope is not None and scope.kind is Kind.CONTAINER and context.location.view == "networks" else None
 
 
 def _remove(context: ActionContext) -> None:
-    """Removes the selected networks; in a container's network list, disconnects it from them instead."""
+    """Removes the selected networks. In a container's network list, disconnects the container from them instead."""
     from tui.actions.changing import name_in_line, removal_lines
 
     container = _scope_container(context)
@@ -95,7 +97,7 @@ def _remove(context: ActionContext) -> None:
 
 
 def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
-    """Returns the network whose endpoints are listed, and the ID of the selected container or endpoint."""
+    """In a network's endpoint list, returns the network's key and the ID of the selected container or endpoint."""
     network = next((key for key in reversed(context.location.scope) if key.kind is Kind.NETWORK), None)
     key = context.target
     if network is None or key is None:
@@ -110,7 +112,7 @@ def _endpoint(context: ActionContext) -> tuple[Key | None, str]:
 def _detachable(context: ActionContext) -> Applies:
     network, ident = _endpoint(context)
     if network is None:
-        return "this list is of no network"
+        return "this list does not belong to a network"
     if not ident:
         return "its container is not known yet"
     if ident.startswith("endpoint/"):
@@ -120,7 +122,7 @@ def _detachable(context: ActionContext) -> Applies:
             next((e for e in listed.endpoints if name in (e.endpoint_id, e.name)), None) if listed is not None else None
         )
         if endpoint is None or endpoint.name.startswith("lb-"):
-            return "a load balancer goes with the last task on its node"
+            return "a load balancer is removed with the last task on its node"
     return True
 
 
@@ -137,7 +139,7 @@ def _connect_here(context: ActionContext) -> None:
     if network is not None:
         context.ui.prompt("connect", network)
     else:
-        context.ui.show_message("This list is of no network.", bad=True)
+        context.ui.show_message("This list does not belong to a network.", bad=True)
 
 
 def _prune(context: ActionContext) -> None:
@@ -156,7 +158,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="network.shared",
         title="macvlan",
-        help="Makes a macvlan or ipvlan for the swarm: each node gives out its own part of the LAN's addresses.",
+        help="Creates a swarm-wide macvlan or ipvlan; each node assigns addresses from its own range of the LAN.",
         keys=("M",),
         views=frozenset({"networks"}),
         group="Object",
@@ -171,7 +173,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="network.mesh",
         title="replace",
-        help="Replaces the ingress network, with another MTU or subnet; services that publish ports pause meanwhile.",
+        help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
         keys=("E",),
         kinds=_NETWORK,
         views=frozenset({"networks"}),
@@ -183,7 +185,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="network.new-mesh",
         title="new ingress network",
-        help="Replaces the ingress network, with another MTU or subnet; services that publish ports pause meanwhile.",
+        help="Replaces the ingress network with a new MTU or subnet; published ports are down meanwhile.",
         group="Program",
         verb="ingress",
         changes=True,
@@ -205,7 +207,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="container.connect",
         title="connect to network",
-        help="Connects the container to another network, on any node; offers free addresses.",
+        help="Connects the container to another network, on any node; suggests free addresses.",
         keys=("a",),
         kinds=_CONTAINER,
         views=frozenset({"containers"}),
@@ -230,7 +232,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="endpoint.detach",
         title="disconnect",
-        help="Disconnects the container from the network; says first what breaks. Removes stale endpoints by force.",
+        help="Disconnects the container from the network; first shows what breaks. Force-removes stale endpoints.",
         keys=("ctrl+d",),
         kinds=frozenset({Kind.CONTAINER, Kind.TASK, Kind.ENGINE}),
         views=frozenset({"endpoints"}),
@@ -242,7 +244,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="network.remove",
         title="remove",
-        help="Removes the network, or says what uses it; in the networks of a container, disconnects that.",
+        help="Removes the network, or shows what uses it; in a container's networks, disconnects the container.",
         keys=("ctrl+d",),
         kinds=_NETWORK,
         several=True,
@@ -255,7 +257,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="network.prune",
         title="prune networks",
-        help="Shows networks that no node uses, and why others stay; removes the marked ones.",
+        help="Shows networks that no node uses, and why the others are kept; removes the marked ones.",
         group="Program",
         verb="prune",
         arguments="[LABEL]",

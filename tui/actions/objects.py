@@ -24,13 +24,12 @@ def all_of(snapshot: Snapshot, kind: Kind) -> Mapping[str, Any]:
 
 
 def get(snapshot: Snapshot, key: Key) -> Value | None:
-    """Returns the object, or ``None`` if it is not in the snapshot."""
     obj: Value | None = all_of(snapshot, key.kind).get(key.id)
     return obj
 
 
 def vanished(keys: Iterable[Key], snapshot: Snapshot, before: Snapshot) -> str:
-    """Lists the names of objects that existed in ``before`` but no longer do; empty if there are none."""
+    """Returns the names of the objects that are in ``before`` but not in ``snapshot``, as text; empty if none."""
     return listing(
         [name_of(before, key) for key in keys if get(before, key) is not None and get(snapshot, key) is None]
     )
@@ -46,7 +45,7 @@ def name_of(snapshot: Snapshot, key: Key) -> str:
 
 
 def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]]:
-    """Yields (name, key) for all objects. Ended tasks are skipped, because the slot's current task has their name."""
+    """Yields (name, key) for all objects of ``kinds``, except ended tasks, which share their successor's name."""
     for kind in kinds:
         for obj in all_of(snapshot, kind).values():
             if isinstance(obj, Task):
@@ -58,7 +57,7 @@ def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]
 
 
 def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
-    """Returns the objects of a kind with a name. Among tasks, prefers the one whose desired state is running."""
+    """Returns the keys of the ``kind`` objects called ``name``. For tasks, prefers the one that should be running."""
     keys = [key for candidate, key in names(snapshot, (kind,)) if candidate == name]
     return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
 
@@ -87,19 +86,22 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
         if len(by_prefix) == 1:
             return by_prefix[0]
         if by_prefix:
-            return f"{len(by_prefix)} IDs begin with {name}; type more of the ID."
+            return f"{len(by_prefix)} IDs start with {name}; type more of the ID."
+    loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
+    if loading and Kind.SERVICE in ordered:
+        return f"Cannot look up {name}: the services are not loaded yet."
     for kind in ordered:
         near += [known for known, _ in names(snapshot, (kind,))]
     listed = sum(kind is Kind.CONTAINER for kind, _ in snapshot.listed_on)
     if Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes):
-        note = f" Containers are known of {listed} of {len(snapshot.nodes)} nodes."
+        note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes."
     else:
         note = ""
     return f"There is no {format_kinds(ordered)} {name}.{nearest(name, near)}{note}"
 
 
 def containers_shown_as(snapshot: Snapshot, name: str) -> list[Key]:
-    """Returns the running containers that lists show under ``name``, their shorter task name."""
+    """Returns the running containers whose short display name, such as ``web.1``, is ``name``."""
     from tui.details.container import container_name
 
     return [
@@ -127,7 +129,7 @@ def _ambiguous_error(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
     )
     where = f" (on {', '.join(nodes[:4])})" if len(nodes) > 1 else ""
     ids = " or ".join(key.id.rpartition("/")[2].removeprefix("sha256:")[:12] for key in keys[:4])
-    return f"{len(keys)} {keys[0].kind.value}s are called {name}{where}; give the ID: {ids}."
+    return f"{len(keys)} {keys[0].kind.value}s are named {name}{where}; use the ID: {ids}."
 
 
 def format_kinds(kinds: Iterable[Kind]) -> str:
@@ -137,7 +139,7 @@ def format_kinds(kinds: Iterable[Kind]) -> str:
 
 
 def is_connected(snapshot: Snapshot, node_id: str) -> bool:
-    """Returns whether a node's engine is connected: the local one, or one with a live link."""
+    """Returns whether a node's engine is connected. Always true for the engine that the session was opened on."""
     if node_id in ("", snapshot.node_id):
         return True
     link = snapshot.links.get(node_id)

@@ -1,4 +1,7 @@
-"""Drill-down actions (``enter``) and cross-references: owner, node, used by, why."""
+"""Actions that open what is related to the selected object: its children, its owner, or the objects that use it.
+
+Also opens the page that explains why the object is failing.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from backends.model import Container, Key, Kind, LinkState, Snapshot, Task, Value
+from backends.model import Container, Key, Kind, LinkState, Mode, Snapshot, Task, Value
 from backends.state.evaluation import listed_tasks
 from backends.state.relations import relations
 from backends.state.service_health import restarts_immediately, wanted_tasks
@@ -17,9 +20,9 @@ from tui.locations import Location
 
 
 def scope_with(location: Location, key: Key) -> tuple[Key, ...]:
-    """Returns the drill-down path extended by ``key``, unless it already ends there.
+    """Returns the breadcrumb path for drilling down into ``key``: the current path with ``key`` appended once.
 
-    From events, ports, overview and topology, a new path starts.
+    The events, ports, overview and topology views start a new path.
     """
     base = location.scope if location.view in _DRILLS else ()
     return base if base and base[-1] == key else (*base, key)
@@ -40,7 +43,7 @@ class GoTo(Struct, frozen=True):
 
 
 def _container_available(task: Task, snapshot: Snapshot, can_connect: bool) -> bool:
-    """Returns whether a task's container is known, or will be once its node is connected and listed."""
+    """Returns whether a task's container is in the snapshot, or will be once its node's containers are loaded."""
     if task.container_id in snapshot.containers:
         return True
     if not task.container_id or task.state != "running":
@@ -86,7 +89,7 @@ OPEN: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="open.task",
         title="container",
-        help="Shows the container of the task, or the task itself where the container is not known here.",
+        help="Shows the task's container, or the task itself if the container is unknown.",
         keys=("enter",),
         kinds=frozenset({Kind.TASK}),
         views=LIST_IDS - {"traffic"},
@@ -116,7 +119,7 @@ def owner_of(snapshot: Snapshot, key: Key) -> Key | str:
     name = name_of(snapshot, key)
     match obj:
         case None:
-            return f"{name} is gone"
+            return f"{name} no longer exists"
         case Task():
             if not obj.node_id:
                 return f"{name} has no node yet"
@@ -127,7 +130,7 @@ def owner_of(snapshot: Snapshot, key: Key) -> Key | str:
             if obj.service_id in snapshot.services:
                 return Key(Kind.SERVICE, obj.service_id)
             if obj.task_id:
-                return f"the task of {name} is not known here; a manager knows it"
+                return f"the task of {name} is unknown here; only managers list tasks"
             return f"{name} was not started by a service"
         case _ if key.kind in (Kind.VOLUME, Kind.IMAGE):
             node_id = getattr(obj, "node_id", "")
@@ -158,7 +161,7 @@ def _to_owner(context: ActionContext) -> None:
 
 
 def show_in_list(context: ActionContext, key: Key) -> None:
-    """Selects an object in its list."""
+    """Opens the list for an object's kind and selects the object."""
     task = context.snapshot.tasks.get(key.id)
     scope = (Key(Kind.SERVICE, task.service_id),) if task is not None else ()
     context.ui.go(Location(f"{key.kind.value}s", scope, cursor=key))
@@ -182,7 +185,7 @@ def _owner(title: str, help: str, *kinds: Kind) -> ActionSpec:
 
 OWNERS: tuple[ActionSpec, ...] = (
     _owner("node", "Goes to the node it is on.", Kind.TASK, Kind.VOLUME, Kind.IMAGE),
-    _owner("task", "Goes to the task the container runs for.", Kind.CONTAINER),
+    _owner("task", "Goes to the container's task.", Kind.CONTAINER),
     _owner("stack", "Goes to the stack it belongs to.", Kind.SERVICE, Kind.NETWORK, Kind.CONFIG, Kind.SECRET),
 )
 
@@ -203,10 +206,10 @@ def _used_by(kind: Kind, view: str, title: str, help: str) -> ActionSpec:
 
 
 USED: tuple[ActionSpec, ...] = (
-    _used_by(Kind.SERVICE, "networks", "its networks", "Shows the networks the service is on."),
-    _used_by(Kind.CONTAINER, "networks", "its networks", "Shows the networks the container is on."),
-    _used_by(Kind.NODE, "containers", "containers", "Shows the containers of the node that are known here."),
-    _used_by(Kind.STACK, "networks", "its networks", "Shows the networks of the stack."),
+    _used_by(Kind.SERVICE, "networks", "networks", "Shows the networks the service is on."),
+    _used_by(Kind.CONTAINER, "networks", "networks", "Shows the networks the container is on."),
+    _used_by(Kind.NODE, "containers", "containers", "Shows the known containers on the node."),
+    _used_by(Kind.STACK, "networks", "networks", "Shows the networks of the stack."),
     _used_by(Kind.NETWORK, "services", "used by", "Shows the services on the network."),
     _used_by(Kind.VOLUME, "containers", "used by", "Shows the containers that mount the volume."),
     _used_by(Kind.IMAGE, "containers", "used by", "Shows the containers that run the image."),
@@ -218,19 +221,22 @@ USED: tuple[ActionSpec, ...] = (
 def _lacks_replicas(context: ActionContext) -> Applies:
     service = context.snapshot.services.get(context.target.id) if context.target else None
     if service is None:
-        return "the service is gone"
+        return "the service no longer exists"
     tasks = relations(context.snapshot).tasks_of(service.id)
     failed = any(task.failed or (task.state == "complete" and restarts_immediately(service)) for task in tasks)
     desired = wanted_tasks(service, context.snapshot.nodes, listed_tasks(service, context.snapshot))
     if service.has_counts and service.running >= desired and not failed:
-        return f"{service.name} has all replicas, {service.running} of {desired}; a trace tells what it cannot reach"
+        if not desired:
+            # A global service that no node can run is a finding, and why explains it.
+            return service.mode is Mode.GLOBAL or f"{service.name} is scaled to 0"
+        return f"{service.name} has all replicas, {desired} of {desired}; use trace for connectivity problems"
     return True
 
 
 def _task_has_problem(context: ActionContext) -> Applies:
     task = context.snapshot.tasks.get(context.target.id) if context.target else None
     if task is None:
-        return "the task is gone"
+        return "the task no longer exists"
     if task.error or task.failed or task.state == "pending":
         return True
     return f"it is {task.state}; nothing is wrong with it"
@@ -256,10 +262,10 @@ def _node_has_problem(context: ActionContext) -> Applies:
     key = context.target
     node = context.snapshot.nodes.get(key.id) if key else None
     if node is None:
-        return "the node is gone"
+        return "the node no longer exists"
     unreachable = node.manager is not None and node.manager.reachability == "unreachable"
     if node.takes_tasks and not unreachable:
-        return f"{context.snapshot.node_name(node.id)} is {node.state} and takes tasks"
+        return f"{context.snapshot.node_name(node.id)} is {node.state} and accepts tasks"
     return True
 
 
@@ -267,17 +273,17 @@ WHY: tuple[ActionSpec, ...] = (
     _why(
         "why.service",
         Kind.SERVICE,
-        "Says why the service is short of replicas, node by node, with the errors in full.",
+        "Explains why the service is missing replicas, node by node, with the full errors.",
         _lacks_replicas,
     ),
-    _why("why.task", Kind.TASK, "Says why the task failed or is pending, node by node.", _task_has_problem),
-    _why("why.node", Kind.NODE, "Says what is wrong with the node, and what that affects.", _node_has_problem),
+    _why("why.task", Kind.TASK, "Explains why the task failed or is pending, node by node.", _task_has_problem),
+    _why("why.node", Kind.NODE, "Explains what is wrong with the node, and what that affects.", _node_has_problem),
 )
 
 TREE = ActionSpec(
     id="tree",
     title="tree",
-    help="Shows what belongs to it as a tree: tasks, networks, configs, secrets and volumes.",
+    help="Shows its resources as a tree: tasks, networks, configs, secrets and volumes.",
     keys=("b",),
     low_priority=True,
     kinds=frozenset({Kind.STACK, Kind.SERVICE, Kind.NODE}),

@@ -1,4 +1,4 @@
-"""Program-level actions: engine info, drivers, contexts, themes, API usage, demo."""
+"""Actions that need no selected row: engine info, network drivers, contexts, themes, API usage and the demo."""
 
 from __future__ import annotations
 
@@ -33,16 +33,16 @@ def size(count: int) -> str:
 def _debug(context: ActionContext) -> None:
     budget = context.ui.cluster.budget
     busiest = sorted(budget.by_path.items(), key=lambda item: -item[1])[:3]
-    top = "; most to " + ", ".join(f"{path} {count:,}" for path, count in busiest) if busiest else ""
+    top = "; top paths: " + ", ".join(f"{path} {count:,}" for path, count in busiest) if busiest else ""
     context.ui.show_message(f"{budget.requests:,} requests and {size(budget.bytes)} from the engine{top}", bad=True)
 
 
 PROGRAM: tuple[ActionSpec, ...] = (
-    _page("info", "engine facts", "Shows docker info, unusual values first.", "engine"),
+    _page("info", "engine info", "Shows docker info, unusual values first.", "engine"),
     _page("drivers", "network drivers", "Explains each network driver, and shows which networks use it."),
     ActionSpec(
         id="context",
-        title="other context",
+        title="switch context",
         help="Switches to a docker context; without a name, lists them.",
         group="Program",
         verb="ctx",
@@ -63,8 +63,8 @@ PROGRAM: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="debug",
-        title="traffic so far",
-        help="Says how many requests the engine answered, and with how many bytes.",
+        title="API usage",
+        help="Shows the number of requests to the engine and the bytes received.",
         group="Program",
         verb="debug",
         run=_debug,

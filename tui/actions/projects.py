@@ -10,14 +10,14 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, Li
 
 
 def _exists(context: ActionContext) -> Applies:
-    return (context.target is not None and context.target.id in projects(context.snapshot)) or "it is gone"
+    return (context.target is not None and context.target.id in projects(context.snapshot)) or "it no longer exists"
 
 
 def _line_builder(verb: str) -> LineBuilder:
-    """Returns a function that builds the docker commands for a project's containers.
+    """Returns a function that builds the docker commands to stop, restart or remove a Compose project's containers.
 
-    Containers start after their dependencies and stop before them. ``stop`` starts a project in which nothing is
-    running.
+    Containers start after their dependencies and stop before them. The ``stop`` verb is a toggle: if none of the
+    containers is running, it starts them.
     """
 
     def lines(context: ActionContext) -> ChangeLines:
@@ -54,7 +54,7 @@ def _spec(name: str, title: str, help: str, key: str, footer: int) -> ActionSpec
 
 
 PROJECTS: tuple[ActionSpec, ...] = (
-    _spec("stop", "stop, start", "Stops the containers of the project; starts them where none runs.", "s", 2),
-    _spec("restart", "restart", "Restarts the containers of the project, with the data they have.", "r", 3),
-    _spec("remove", "remove", "Removes the containers of the project; its volumes and networks stay.", "ctrl+d", 8),
+    _spec("stop", "stop, start", "Stops the project's containers, or starts them if none is running.", "s", 2),
+    _spec("restart", "restart", "Restarts the project's containers; their data is kept.", "r", 3),
+    _spec("remove", "remove", "Removes the project's containers; volumes and networks are kept.", "ctrl+d", 8),
 )

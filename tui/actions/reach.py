@@ -32,9 +32,9 @@ def _can_retry(context: ActionContext) -> Applies:
         return "other nodes cannot be reached from here"
     marked = tuple(key.id for key in context.targets if key.kind is Kind.NODE)
     if marked == (context.snapshot.node_id,):
-        return "this node is not reached over SSH"
+        return "this node is not accessed over SSH"
     if not marked and not unreachable_nodes(context):
-        return "every node that was asked answers"
+        return "no connection to a node has failed"
     return True
 
 
@@ -43,8 +43,8 @@ def _retry(context: ActionContext) -> None:
     context.ui.call("node-try", *nodes)
 
 
-def refused_keys(context: ActionContext) -> tuple[str, ...]:
-    """Returns the IDs of nodes whose host key was rejected."""
+def nodes_with_rejected_host_key(context: ActionContext) -> tuple[str, ...]:
+    """Returns the IDs of nodes whose SSH host key was rejected."""
     nodes = context.ui.cluster.nodes
     if nodes is None:
         return ()
@@ -57,13 +57,15 @@ def _can_show_keys(context: ActionContext) -> Applies:
         return "other nodes cannot be reached from here"
     key = context.target
     if key is not None and key.kind is Kind.NODE:
-        return "this node is not reached over SSH" if key.id == context.snapshot.node_id else True
-    return True if refused_keys(context) else "no host key is refused"
+        return "this node is not accessed over SSH" if key.id == context.snapshot.node_id else True
+    return True if nodes_with_rejected_host_key(context) else "no host key was rejected"
 
 
 def _keys(context: ActionContext) -> None:
     key = context.target
-    node = key.id if key is not None and key.kind is Kind.NODE else next(iter(refused_keys(context)), "")
+    node = (
+        key.id if key is not None and key.kind is Kind.NODE else next(iter(nodes_with_rejected_host_key(context)), "")
+    )
     context.ui.call("node-keys", node)
 
 
@@ -72,15 +74,15 @@ def _can_edit_ssh(context: ActionContext) -> Applies:
     if context.ui.cluster.nodes is None:
         return "other nodes cannot be reached from here"
     if key is not None and key.id == context.snapshot.node_id:
-        return "this node is not reached over SSH"
+        return "this node is not accessed over SSH"
     return True
 
 
 REACH: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="node.try",
-        title="try ssh",
-        help="Connects to the node now, even if its login or host key was refused before.",
+        title="test ssh",
+        help="Connects to the node now, even if its login or host key was rejected before.",
         keys=("t",),
         kinds=_NODE,
         several=True,
@@ -93,8 +95,8 @@ REACH: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="nodes.try",
-        title="try nodes",
-        help="Connects again to all nodes that could not be reached.",
+        title="reconnect",
+        help="Reconnects to all unreachable nodes.",
         keys=("t",),
         views=PER_NODE,
         when=_can_retry,
@@ -114,7 +116,7 @@ REACH: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="nodes.keys",
         title="host keys",
-        help="Shows the host key of a node whose key is refused.",
+        help="Shows the host key of a node whose key was rejected.",
         keys=("K",),
         views=PER_NODE,
         when=_can_show_keys,
@@ -122,8 +124,8 @@ REACH: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="node.reach",
-        title="mapping",
-        help="Shows how the node is reached over SSH, and which setting says so; edits the mapping.",
+        title="SSH settings",
+        help="Shows and edits the node's SSH settings, and where each one comes from.",
         keys=("M",),
         kinds=_NODE,
         views=(LIST_IDS - {"alarms"}) | {"describe"},
@@ -135,8 +137,8 @@ REACH: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="question.open",
-        title="waiting question",
-        help="Opens the first question that waits: about a slow change, or an SSH login.",
+        title="pending confirmation",
+        help="Opens the first pending confirmation: for a slow change or an SSH login.",
         keys=("A",),
         verb="answer",
         run=Calls("question"),

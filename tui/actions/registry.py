@@ -71,5 +71,4 @@ CALLED = frozenset(action.run.name for action in ACTIONS if isinstance(action.ru
 
 
 def actions_for(tables: Tables) -> tuple[ActionSpec, ...]:
-    """Returns ``ACTIONS`` plus the sort actions for ``tables``."""
     return (*ACTIONS, *sort_actions(tables))

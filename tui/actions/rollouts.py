@@ -1,4 +1,4 @@
-"""Rollout actions: open, leave and roll back."""
+"""Actions for service rollouts (rolling updates): open or close the progress page, and roll back."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _SERVICE = frozenset({Kind.SERVICE})
 
 
 def _keys(context: ActionContext) -> tuple[Key, ...]:
-    """Returns the selected services, or else the page's service."""
+    """Returns the keys of the selected services, or else of the service that the current page shows."""
     rows = tuple(key for key in context.targets if key.kind is Kind.SERVICE)
     return rows or tuple(key for key in context.location.scope if key.kind is Kind.SERVICE)[-1:]
 
@@ -29,13 +29,13 @@ def _open(context: ActionContext) -> None:
 def _has_previous_spec(context: ActionContext) -> Applies:
     services = [context.snapshot.services.get(key.id) for key in _keys(context)]
     if not services or None in services:
-        return "the service is gone" if services else context.no_target_reason
+        return "the service no longer exists" if services else context.no_target_reason
     if context.snapshot.manager_problem:
         return context.snapshot.manager_problem.rstrip(".")
     for service in services:
         if service is not None and not service.previous_image:
             rolled = service.update is not None and service.update.state.startswith("rollback")
-            why = "it has been rolled back already" if rolled else "it has never been changed"
+            why = "it was already rolled back" if rolled else "it has never been changed"
             return f"{service.name} has no previous spec: {why}"
     return True
 
@@ -49,7 +49,7 @@ ROLLOUTS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="rollout.open",
         title="rollout",
-        help="Shows the rollout of the service: each replica, what failed, what holds it up.",
+        help="Shows the service's rollout: each replica, what failed, and what blocks it.",
         keys=("enter", "L"),
         kinds=_SERVICE,
         views=frozenset({"rollouts"}),
@@ -71,7 +71,7 @@ ROLLOUTS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="rollout.leave",
         title="leave",
-        help="Leaves the page while the rollout goes on; :rollouts comes back to it.",
+        help="Leaves the page while the rollout continues; :rollouts returns to it.",
         keys=("b",),
         views=frozenset({"rollout"}),
         group="Page",

@@ -18,14 +18,15 @@ LOOKUP_ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
 
 
 def connects_on_demand(ui: Ui) -> bool:
-    """Returns whether other nodes are connected on demand."""
+    """Returns whether this session can connect to the swarm's other nodes over SSH when it needs them."""
     return ui.cluster.nodes is not None
 
 
 def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Container | str:
-    """Returns the best listed container on a connected node, or the reason why there is none.
+    """Returns a running container of the service, task or container ``key``, or the reason why there is none.
 
-    ``needs`` is as in ``exec_targets``.
+    Prefers healthy containers, then local ones. Only nodes that are already connected count. ``needs`` is a phrase for
+    the error message, such as ``a shell needs``.
     """
     targets = exec_targets(snapshot, key, can_connect=False, needs=needs)
     if isinstance(targets, str):
@@ -37,34 +38,37 @@ def container_for(snapshot: Snapshot, key: Key, needs: str = "this needs") -> Co
 def node_shell_error(snapshot: Snapshot, key: Key, *, can_connect: bool, local_error: str) -> str:
     """Returns why a login shell cannot be opened on a node; empty if it can.
 
-    ``local_error`` is the result for the primary engine's node.
+    For the node that the session was opened on, returns ``local_error``, which the caller has determined.
     """
     node = snapshot.nodes.get(key.id)
     if node is None:
-        return "the node is gone"
+        return "the node no longer exists"
     if key.id == snapshot.node_id:
         return local_error
     if not can_connect:
-        return f"{node.name} is not reached from here"
+        return f"{node.name} is unreachable from here"
     link = snapshot.links.get(key.id)
     if link is not None and link.state is LinkState.STALE:
-        return f"{node.name} does not answer now: {link.problem.removesuffix('.')}"
+        return f"{node.name} is not responding: {link.problem.removesuffix('.')}"
     return ""
 
 
 def _local_shell_error(context: ActionContext) -> str:
-    """Returns why the primary engine's machine has no shell; empty if it is local or connected over SSH."""
+    """Returns why a login shell cannot be opened on the host of the directly connected engine; empty if it can."""
     cluster, snapshot = context.ui.cluster, context.snapshot
     if cluster.nodes is not None and (cluster.nodes.over_ssh or cluster.nodes.local):
         return ""
-    lacking = own_container.missing(own_container.Part.PROCESSES)
+    lacking = own_container.missing(own_container.HostResource.PROCESSES)
     if lacking and cluster.engine.endpoint.startswith("unix:"):
         return lacking
-    return f"{snapshot.node_name(snapshot.node_id)} is reached by its engine's address only"
+    return f"{snapshot.node_name(snapshot.node_id)} is only accessible through its engine endpoint"
 
 
 def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
-    """Returns whether a shell can be opened for the row's container or node; ``needs`` is as in ``exec_targets``."""
+    """Returns ``True`` if a shell can be opened on the selected container or node; otherwise the reason.
+
+    ``needs`` is a phrase for that reason, as in "web.1 is exited; a shell needs a running container".
+    """
     key = context.target
     if key is None:
         return ""
@@ -87,9 +91,9 @@ def _replicas_pending(context: ActionContext, key: Key) -> bool:
 
 
 def exec_in(context: ActionContext, key: Key, request: ExecRequest, *, choose: bool = False) -> None:
-    """Runs a request in the container of ``key``, or shows why it cannot.
+    """Runs a command or shell in a container of the service, task or container ``key``, or shows an error.
 
-    With ``choose``, the user picks among several.
+    With ``choose``, asks the user to pick a replica if there are several.
     """
     targets = exec_targets(context.snapshot, key, can_connect=connects_on_demand(context.ui))
     if choose and _replicas_pending(context, key):
@@ -114,12 +118,15 @@ def _shell(context: ActionContext) -> None:
 
 
 def _can_reach(context: ActionContext) -> Applies:
-    """Returns whether the row's network namespace can be entered; for a node, its engine is enough."""
+    """Returns ``True`` if a debug shell can enter the selected row's network namespace; otherwise the reason.
+
+    For a node, a reachable engine is enough: no SSH login shell is needed.
+    """
     key = context.target
     if key is None or key.kind is not Kind.NODE:
         return can_exec(context)
     why = unreachable_reason(context.snapshot, key.id, connects_on_demand(context.ui))
-    return f"it is {why}" if why else True
+    return f"the node is {why}" if why else True
 
 
 def _tools(context: ActionContext) -> None:
@@ -180,9 +187,9 @@ def parse_exec(args: tuple[str, ...] | list[str]) -> ExecLine | str:
         elif arg == "--privileged":
             privileged = True
         elif arg in ("-d", "--detach"):
-            return "Detached commands cannot be started from here; leave -d out."
+            return "Detached commands cannot be started from here; omit -d."
         elif arg.startswith("-"):
-            return f"exec does not know {arg}; it takes -u USER, -w DIR, -e NAME=VALUE and -- COMMAND."
+            return f"exec does not support {arg}; it takes -u USER, -w DIR, -e NAME=VALUE and -- COMMAND."
         elif not name:
             name = arg
         else:
@@ -211,7 +218,10 @@ def _exec(context: ActionContext) -> None:
 
 
 class AllLine(Struct, frozen=True):
-    """A parsed ``:all NAME -- COMMAND`` line; ``NAME`` is a service or ``nodes``."""
+    """A parsed ``:all NAME -- COMMAND``, which runs a command in all replicas of the service ``NAME``.
+
+    If ``NAME`` is ``nodes``, the command runs on all nodes instead.
+    """
 
     name: str
     command: str
@@ -263,7 +273,7 @@ SHELL: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="shell.node",
         title="shell on node",
-        help="Opens a login shell on the node; on another machine over SSH.",
+        help="Opens a login shell on the node, over SSH if it is remote.",
         keys=("s", "x"),
         kinds=frozenset({Kind.NODE}),
         views=LIST_IDS | {"describe", "reach"},
@@ -277,8 +287,10 @@ SHELL: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="shell.tools",
         title="tools",
-        help="Opens a shell in the network of a container or node, with the programs of the node or of tools_image: the"
-        " container needs none.",
+        help=(
+            "Opens a debug shell in the network namespace of a container or node, with tools from the node or "
+            "tools_image, not the container."
+        ),
         keys=("X",),
         low_priority=True,
         kinds=EXEC_KINDS | {Kind.NODE},
@@ -301,7 +313,7 @@ SHELL: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="run.all",
-        title="command on all",
+        title="run on all",
         help="Runs a command in all replicas of a service, or on all nodes, and shows the output side by side.",
         group="Object",
         verb="all",

@@ -1,4 +1,4 @@
-"""Action declarations. Each provides a key binding, palette entry, ``:`` verb, help row and documentation."""
+"""Types for declaring actions. An action defines a key binding, palette entry, ``:`` command and help text."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Ui(Protocol):
-    """The user interface as seen by actions."""
+    """The methods of the main screen that action handlers may call."""
 
     @property
     def cluster(self) -> Cluster: ...
@@ -34,66 +34,67 @@ class Ui(Protocol):
         """Whether the detail pane has the focus."""
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        """Shows a location; with ``replace``, adds no history entry."""
+        """Navigates to a view or page; with ``replace``, without adding an entry to the history."""
 
     def back(self) -> None:
-        """Goes one level up: out of a filter, a drill-down, a page."""
+        """Navigates up one level, leaving the current filter, drill-down or page."""
 
     def history(self, step: int) -> None:
-        """Moves through the location history by -1 or +1."""
+        """Goes back (-1) or forward (+1) in the history of visited views."""
 
     def show_message(self, text: str, *, bad: bool = False) -> None:
-        """Shows a message at the right end of the row below the header, for 4 s; with ``bad``, until a key is
-        pressed.
+        """Shows a message at the right end of the row below the header.
+
+        The message stays for 4 seconds or, with ``bad``, until a key is pressed.
         """
 
     def copy(self, text: str, what: str) -> None:
-        """Copies to the clipboard (OSC 52) and reports that ``what`` was copied."""
+        """Copies ``text`` to the clipboard (OSC 52), and shows a confirmation that names it as ``what``."""
 
     def run_shell(self, key: Key, request: ExecRequest) -> None:
         """Hands the terminal to a command in a container or on a node, and resumes when it exits."""
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
-        """Prompts for the container of ``key`` to run a request in; ``choice`` is ordered best first."""
+        """Asks the user which container to run ``request`` in. ``choice`` lists the candidates, best first."""
 
     def edit_command(self, text: str) -> None:
-        """Opens the ``:`` line with ``text`` in it."""
+        """Opens the ``:`` command prompt, prefilled with ``text``."""
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         """Plans docker commands, asks for confirmation if needed, runs them and reports the result.
 
         ``targets`` are the rows the commands were built for (empty if the user typed the names); nothing is sent if a
-        name no longer refers to one of them. If the change is refused, ``typed`` is restored at ``:`` with the reason.
-        ``dry`` only shows the plan.
+        name no longer refers to one of them. If the change is refused, the ``:`` line reopens with ``typed`` and the
+        reason. ``dry`` only shows the plan.
         """
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        """Opens the named change prompt or dialog for ``keys``. Raises ``LookupError`` for an unknown name."""
+        """Opens the dialog named ``what``, such as ``scale``, for the objects ``keys``; ``LookupError`` if unknown."""
 
     def edit_filter(self) -> None:
         """Focuses the filter of the current list."""
 
     def call(self, name: str, *arguments: str) -> None:
-        """Runs a named handler of the screen, or of its dialog or page: ``toggle-wide``, ``quit``.
+        """Calls the handler ``name``, such as ``quit``, of the main screen or of the open dialog or page.
 
-        Raises ``LookupError`` for a name that no action calls.
+        Raises ``LookupError`` if ``name`` is unknown.
         """
 
 
 @dataclass(frozen=True, slots=True)
 class ActionContext:
-    """The state, rows and arguments that an action runs on."""
+    """Argument of an action's handler: the UI, the cluster snapshot, the selected rows and any typed arguments."""
 
     ui: Ui
     snapshot: Snapshot
     location: Location
     targets: tuple[Key, ...] = ()
-    """The marked rows, or else the row under the cursor, when the key was pressed or the line opened."""
+    """The marked rows, or else the row under the cursor, when the key was pressed or the ``:`` prompt opened."""
     arguments: Sequence[str] = ()
-    """Arguments after the verb, if it was typed at ``:``."""
+    """The arguments after the command name, if the action was typed at the ``:`` prompt."""
     no_target_reason: str = "no row is under the cursor"
     candidates: Sequence[Key] = ()
-    """The marked rows, or else all visible rows: the scope of a clean-up."""
+    """The rows that the "clean up" action may remove: the marked rows, or else all visible rows."""
 
     @property
     def target(self) -> Key | None:
@@ -101,11 +102,11 @@ class ActionContext:
 
 
 class ChangeLines(Struct, frozen=True):
-    """Docker commands that form one change."""
+    """One or more docker command lines that are confirmed and run together."""
 
     lines: tuple[str, ...]
     targets: tuple[Key, ...] = ()
-    """The rows they were built for; empty if a name was typed."""
+    """The rows that the commands were built for; empty if a name was typed."""
 
 
 #: Builds docker commands from the verb's arguments or the selected rows. Raises ``ValueError`` on bad input.
@@ -115,62 +116,71 @@ Applies = bool | str
 
 
 def always(_: ActionContext) -> Applies:
-    """Default ``when``: available wherever the kind and view match."""
+    """The default condition for ``ActionSpec.when``: the action is always available."""
     return True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ActionSpec:
-    """Declaration of an action. ``run`` receives the context and may be a coroutine function."""
+    """Something the user can do with a key or a ``:`` command, such as scaling a service.
+
+    ``run`` is the handler and may be a coroutine function.
+    """
 
     id: str
-    """``service.scale``: name in the keymap file, anchor in the docs."""
+    """Identifier such as ``service.scale``, used in the keymap file and as an anchor in the docs."""
     title: str
-    """Footer and palette: one or two words (``scale``)."""
+    """One or two words for the footer and palette, e.g. ``scale``."""
     help: str
     """One sentence for help, palette and docs."""
     keys: tuple[str, ...] = ()
     """Textual key names (``s``, ``ctrl+l``, ``f2``, ``left_square_bracket``); the first is shown."""
     kinds: frozenset[Kind] = frozenset()
-    """Kinds of rows it acts on; empty if it needs no row."""
+    """Kinds of object that the action applies to; empty if it needs no selected row."""
     several: bool = False
-    """Whether it acts on all marked rows; otherwise it is unavailable when several are marked."""
+    """Whether the action can run on several marked rows at once."""
     views: frozenset[str] = frozenset()
-    """Views it belongs to; empty means everywhere (or wherever there are rows of ``kinds``)."""
+    """IDs of the views in which the action is available; empty means all views with rows of ``kinds``."""
     panes: frozenset[str] = frozenset()
-    """Panes it belongs to (``list``, ``detail``); empty means any."""
+    """Panes (``list``, ``detail``) in which the action is available; empty means any."""
     group: str = ""
     """Heading in help; defaults to ``Object`` for row actions, else ``Everywhere``."""
     verb: str = ""
-    """Its ``:`` command, such as ``scale``; empty if it has none."""
+    """The ``:`` command that runs the action, such as ``scale``; empty if there is none."""
     aliases: tuple[str, ...] = ()
     """Other names for ``verb``."""
     arguments: str = ""
-    """Syntax of its arguments, for completion and help: ``SERVICE=N``."""
+    """Syntax of the ``:`` command's arguments, such as ``SERVICE=N``, for completion and help."""
     footer: int = 0
-    """Rank in the footer, 1 first; 0 hides it."""
+    """Position in the footer, starting at 1; 0 hides the action."""
     searching: bool = False
-    """Whether it comes first in the footer during a search."""
+    """Whether the action is listed first in the footer while a search is active."""
     short: str = ""
     """Shorter footer title for narrow screens."""
     mode: str = ""
-    """The key mode (an ID in ``MODES``) in which its page handles the key first; empty for ordinary actions."""
+    """ID of the input mode, such as ``form``, in which the action's keys are active; empty for ordinary actions.
+
+    The modes are defined in ``tui.actions.keys.modes.MODES``.
+    """
     shared: str = ""
-    """Label of a footer entry shared by several actions of a mode: ``w m show for 30 s``."""
+    """Label of a footer hint shared with other actions, such as ``choose`` for both the up and the down key."""
     low_priority: bool = False
-    """Whether a user's binding of the same key overrides it. Set on actions added after the first release."""
+    """Whether the action gives up its default key when the user binds that key to another action.
+
+    Set on actions added after the first release, so that existing configurations stay valid.
+    """
     changes: bool = False
-    """Whether it changes the swarm or an engine: ``--readonly`` refuses it."""
+    """Whether the action changes the swarm or an engine, and is therefore refused with ``--readonly``."""
     choices: Callable[[LineContext], Sequence[str]] | None = None
-    """Returns the valid values of its argument; ``None`` accepts any."""
+    """Returns the valid values for the ``:`` command's argument; if ``None``, any value is accepted."""
     lines: LineBuilder | None = None
-    """Builds the docker commands that its verb expands to, such as for ``scale web=3``."""
+    """Builds the docker commands that the ``:`` command stands for, e.g. for ``scale web=3``."""
     preview: Callable[[ActionContext], str] | None = None
-    """Describes what its ``:`` line would do, or raises ``ValueError`` on bad input. If ``None``, ``help`` is shown."""
+    """Describes what the typed ``:`` command would do, or raises ``ValueError``. If ``None``, ``help`` is shown."""
     when: Callable[[ActionContext], Applies] = always
     run: Callable[[ActionContext], Awaitable[None] | None]
 
     @property
     def heading(self) -> str:
-        """Its heading in help."""
+        """The heading under which the help page lists the action."""
         return self.group or ("Object" if self.kinds else "Everywhere")

@@ -24,7 +24,7 @@ STACKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="stack.new",
         title="new",
-        help="Deploys a stack from a compose file; tab completes its path, the name stands last.",
+        help="Deploys a stack from a compose file; tab completes the path, and the stack name goes last.",
         keys=("n",),
         low_priority=True,
         views=_STACKS,
@@ -37,7 +37,7 @@ STACKS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="stack.redeploy",
         title="redeploy",
-        help="Deploys the stack from the file of its last deploy; first shows what changes.",
+        help="Redeploys the stack from its last compose file; first shows what changes.",
         keys=("E",),
         low_priority=True,
         kinds=_STACK,

@@ -24,7 +24,7 @@ def _command_on(snapshot: Snapshot, node_id: str, *args: str) -> str:
 
 
 def _opens(form: str) -> Callable[[ActionContext], None]:
-    """Returns a handler that opens a form for the node of the selected row."""
+    """Returns an action handler that opens the form ``form`` for the node that the selected row is on."""
 
     def run(context: ActionContext) -> None:
         node_id = getattr(get(context.snapshot, context.target) if context.target else None, "node_id", "")
@@ -35,14 +35,16 @@ def _opens(form: str) -> Callable[[ActionContext], None]:
 
 
 def _pull(context: ActionContext) -> ChangeLines:
-    """Builds ``docker pull IMAGE`` for the connected engine."""
     if not context.arguments:
         raise ValueError(":pull takes an image, such as nginx:1.28.")
     return ChangeLines((quoting.join(["docker", "pull", *context.arguments]),))
 
 
 def _fetch(context: ActionContext) -> ChangeLines:
-    """Pulls an image on each node that has containers of its repository, or else on all reachable nodes."""
+    """Builds ``docker pull`` commands for ``:fetch IMAGE``, one per node that has a container of that repository.
+
+    If there is no such node, pulls on all reachable nodes.
+    """
     from backends.change.cli.image_reference import name_and_tag
 
     if len(context.arguments) != 1:
@@ -59,7 +61,7 @@ def _fetch(context: ActionContext) -> ChangeLines:
 
 
 def _renew(context: ActionContext) -> ChangeLines:
-    """Pulls the tags of the rows again, each on its node."""
+    """Builds commands that re-pull each selected image by tag, on the node that has the image."""
     rows = [get(context.snapshot, key) for key in context.targets]
     images = [image for image in rows if isinstance(image, Image) and image.moving_tag]
     lines = tuple(_command_on(context.snapshot, image.node_id, "pull", image.moving_tag) for image in images)
@@ -68,7 +70,7 @@ def _renew(context: ActionContext) -> ChangeLines:
 
 def _has_tag(context: ActionContext) -> Applies:
     image = get(context.snapshot, context.target) if context.target else None
-    return True if isinstance(image, Image) and image.moving_tag else "the image has no tag that could be pulled"
+    return True if isinstance(image, Image) and image.moving_tag else "the image has no tag to pull"
 
 
 #: Commands that ``X`` runs for a node in the Disk view.
@@ -76,7 +78,11 @@ _PRUNE_COMMANDS = (("container", "prune"), ("image", "prune", "--all"), ("builde
 
 
 def _clean(context: ActionContext) -> None:
-    """Removes unused objects by name, from the marked rows or else the visible rows on the selected row's node."""
+    """Removes the unused images or volumes among the marked rows.
+
+    If no rows are marked, considers all visible rows that are on the same node as the selected row. In the Disk view,
+    prunes the selected nodes' containers, images and build cache instead.
+    """
     from backends.change.cli.flag_error import BadCommand
 
     snapshot = context.snapshot
@@ -94,14 +100,14 @@ def _clean(context: ActionContext) -> None:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
     else:
         context.ui.show_message(
-            "Nothing to clean up: all of these are in use, or a rollback or docker keeps them.", bad=True
+            "Nothing to clean up: these are all in use, needed for a rollback, or kept by docker.", bad=True
         )
 
 
 def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
     """Returns the images and volumes that ``prune --all`` would remove.
 
-    Raises ``BadCommand`` if a filter in docker's ``config.json`` is invalid for them or cannot be applied.
+    Raises ``BadCommand`` if a prune filter in docker's ``config.json`` is invalid or cannot be applied.
     """
     from backends.change.clean_up import prunable
 
@@ -109,12 +115,12 @@ def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
     return [thing.key for thing in prunable(objects, snapshot)]
 
 
-_NEWER = "Asks the registry whether it has a newer image for the tag in use."
+_NEWER = "Checks the registry for a newer image with the same tag."
 STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="image.layers",
         title="layers",
-        help="Shows the layers of the image, each with its size and what made it.",
+        help="Shows the image's layers, each with its size and the instruction that created it.",
         keys=("i",),
         low_priority=True,
         kinds=_IMAGE,
@@ -139,7 +145,7 @@ STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="image.pull",
         title="pull image",
-        help="Pulls an image, on any node, with your login to its registry.",
+        help="Pulls an image on any node, using your registry login.",
         keys=("n",),
         low_priority=True,
         views=frozenset({"images"}),
@@ -154,7 +160,7 @@ STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="image.renew",
         title="pull again",
-        help="Pulls the image's tag again, where a registry may have a newer one by now.",
+        help="Pulls the image's tag again, in case the registry has a newer image.",
         keys=("r",),
         low_priority=True,
         kinds=_IMAGE,
@@ -168,7 +174,7 @@ STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="image.tag",
         title="tag",
-        help="Gives the image another name, on its node.",
+        help="Adds a tag to the image, on its node.",
         keys=("a",),
         low_priority=True,
         kinds=_IMAGE,
@@ -180,7 +186,7 @@ STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="image.fetch",
         title="pull everywhere",
-        help="Pulls an image on all nodes that run containers of that name, or else on all that can be reached.",
+        help="Pulls an image on all nodes that run containers from its repository, or else on all reachable nodes.",
         group="Program",
         verb="fetch",
         arguments="IMAGE",
@@ -191,8 +197,10 @@ STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="storage.clean",
         title="clean up",
-        help="Removes what nothing uses, after showing it: of the marked images or volumes, else of those shown for the"
-        " row's node; in Disk the node's images, stopped containers and build cache.",
+        help=(
+            "Previews and removes unused images or volumes: the marked rows, "
+            "or else all shown for the selected node. In Disk: the node's images, stopped containers and build cache."
+        ),
         keys=("X",),
         low_priority=True,
         kinds=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.NODE}),
@@ -202,13 +210,11 @@ STORAGE: tuple[ActionSpec, ...] = (
         changes=True,
         run=_clean,
     ),
-    page_action(
-        "disk.again", "measure again", "Asks all nodes again what takes room.", "r", low_priority=True, footer=3
-    ),
+    page_action("disk.again", "rescan", "Measures disk usage on all nodes again.", "r", low_priority=True, footer=3),
     ActionSpec(
         id="disk",
         title="disk",
-        help="Shows what takes room on every node, and what a clean-up would free.",
+        help="Shows disk usage on every node, and what a clean-up would free.",
         group="Program",
         verb="df",
         aliases=("disk",),
@@ -239,7 +245,7 @@ STORAGE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="registry.login",
         title="log in to a registry",
-        help="Logs in to a registry by docker login; pulls and deploys then take the credentials along to each node.",
+        help="Logs in to a registry with docker login; pulls and deploys then pass the credentials to each node.",
         group="Program",
         verb="login",
         arguments="[REGISTRY]",

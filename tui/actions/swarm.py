@@ -17,27 +17,27 @@ _NODE = frozenset({Kind.NODE})
 def _is_manager(context: ActionContext) -> Applies:
     snapshot = context.snapshot
     if snapshot.engine is None:
-        return "no engine has answered yet"
+        return "no engine has responded yet"
     if not snapshot.in_swarm:
         return "this engine is not in a swarm"
     if not snapshot.is_manager:
-        return "this node is a worker; do it on a manager"
+        return "this node is a worker; connect to a manager"
     return snapshot.manager_problem.rstrip(".") or True
 
 
 def _is_node(context: ActionContext) -> Applies:
     if context.snapshot.engine is None:
-        return "no engine has answered yet"
+        return "no engine has responded yet"
     return True if context.snapshot.in_swarm else "this engine is not in a swarm"
 
 
 def _can_init(context: ActionContext) -> Applies:
     engine = context.snapshot.engine
     if engine is None:
-        return "no engine has answered yet"
+        return "no engine has responded yet"
     if engine.swarm.state == "locked" or not context.snapshot.in_swarm:
         return True
-    return "this engine is in a swarm already"
+    return "this engine is already in a swarm"
 
 
 def _join(context: ActionContext) -> None:
@@ -60,12 +60,12 @@ def leave_line(context: ActionContext) -> str:
 def _quorum_lost(context: ActionContext) -> Applies:
     snapshot = context.snapshot
     if not snapshot.is_manager:
-        return "this engine is no manager"
-    return bool(snapshot.manager_problem) or "the managers agree: nothing is lost"
+        return "this engine is not a manager"
+    return bool(snapshot.manager_problem) or "the swarm has quorum: nothing to recover"
 
 
 def _recover(context: ActionContext) -> None:
-    """Forces a new single-manager cluster, at the address that the other nodes know."""
+    """Recovers from lost quorum with ``docker swarm init --force-new-cluster``, keeping the advertised address."""
     engine = context.snapshot.engine
     address = engine.swarm.node_addr if engine is not None else ""
     at = ("--advertise-addr", address) if address else ()
@@ -89,7 +89,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="node.remove",
         title="remove",
-        help="Removes the node from the swarm; one that is up leaves first, over SSH.",
+        help="Removes the node from the swarm; if it is up, runs docker swarm leave over SSH first.",
         keys=("ctrl+d",),
         kinds=_NODE,
         several=True,
@@ -102,7 +102,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="node.join",
         title="join machines",
-        help="Joins other machines to the swarm over SSH: checks them first, then watches until they are ready.",
+        help="Joins other machines to the swarm over SSH: checks them first, then waits until they are ready.",
         keys=("n",),
         views=frozenset({"nodes"}),
         footer=4,
@@ -124,7 +124,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="swarm.join",
         title="join machines",
-        help="Checks a machine over SSH and joins it to the swarm; without one, shows those so far.",
+        help="Checks a machine over SSH and joins it to the swarm; without a host, lists the machines added so far.",
         group="Program",
         verb="join",
         arguments="[USER@]HOST[:PORT] [worker|manager]",
@@ -145,8 +145,8 @@ SWARM: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="swarm.recover",
-        title="go on alone",
-        help="Lets this manager go on alone where the majority is lost for good; says first what is kept.",
+        title="force a new cluster",
+        help="Forces a new cluster from this manager when quorum is permanently lost; first shows what is kept.",
         group="Program",
         verb="recover",
         changes=True,
@@ -166,7 +166,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="swarm.settings",
         title="swarm settings",
-        help="Edits settings of the swarm: task history, heartbeat, certificates, snapshots, autolock.",
+        help="Edits the swarm settings: task history, heartbeat, certificates, snapshots, autolock.",
         group="Program",
         verb="settings",
         changes=True,
@@ -176,7 +176,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="swarm.ca",
         title="rotate CA",
-        help="Rotates the root CA of the swarm, to a generated one or yours.",
+        help="Rotates the root CA of the swarm, to a generated one or your own.",
         group="Program",
         verb="ca",
         changes=True,
@@ -186,7 +186,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="swarm.leave",
         title="leave",
-        help="Leaves the swarm with this node; says first what that does to the quorum.",
+        help="Makes this node leave the swarm; first shows the effect on quorum.",
         group="Program",
         verb="leave",
         changes=True,

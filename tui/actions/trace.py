@@ -1,4 +1,4 @@
-"""Trace actions (why A cannot reach B): the key ``T`` and the keys of the trace page."""
+"""Actions for tracing why one object cannot reach another: the ``T`` key and the keys of the trace page."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
     """
     *first, to = context.arguments or ("",)
     if len(first) > 1:
-        raise ValueError("trace takes two ends, such as web db:5432")
+        raise ValueError("trace takes a source and a destination, such as web db:5432")
     source: Key | str | None = next((one for one in context.targets if one.kind in KINDS), None)
     if first:
         source = find(context.snapshot, first[0], KINDS)
     if isinstance(source, str):
         raise ValueError(source)
     if source is None:
-        raise ValueError("trace needs both ends here, such as web db:5432")
+        raise ValueError("trace needs a source and a destination here, such as web db:5432")
     parsed = parse_endpoint(to) if to else ""
     if to and isinstance(parsed, str):
         raise ValueError(parsed)
@@ -35,7 +35,9 @@ def _parse_endpoints(context: ActionContext) -> tuple[Key, str]:
 
 def _preview(context: ActionContext) -> str:
     source, to = _parse_endpoints(context)
-    return f"Finds out why {name_of(context.snapshot, source)} cannot reach {to or 'another end, which it asks for'}."
+    return (
+        f"Diagnoses why {name_of(context.snapshot, source)} cannot reach {to or 'a destination, which you enter next'}."
+    )
 
 
 def _trace(context: ActionContext) -> None:
@@ -57,7 +59,7 @@ TRACE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="trace",
         title="trace",
-        help="Finds out why it cannot reach another end: tests every hop, names the cause and the mend.",
+        help="Diagnoses why it cannot reach a destination: tests every hop, and shows the cause and the fix.",
         keys=("T",),
         low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE}),
@@ -68,7 +70,7 @@ TRACE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="trace.of",
         title="trace",
-        help="Finds out why one end cannot reach another.",
+        help="Diagnoses why a source cannot reach a destination.",
         group="Object",
         verb="trace",
         arguments="[FROM] TO[:PORT]",
@@ -78,7 +80,7 @@ TRACE: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="port.trace",
         title="trace",
-        help="Finds out why nobody reaches the published port: from a node, a service or a container.",
+        help="Diagnoses why the published port is unreachable from a node, a service or a container.",
         keys=("T",),
         low_priority=True,
         views=frozenset({"ports"}),
@@ -86,9 +88,9 @@ TRACE: tuple[ActionSpec, ...] = (
         footer=2,
         run=lambda context: context.ui.prompt("trace-port"),
     ),
-    page_action("trace.again", "again", "Tests every hop again.", "r", footer=1, low_priority=True),
+    page_action("trace.again", "rerun", "Tests every hop again.", "r", footer=1, low_priority=True),
     page_action(
-        "trace.shell", "shell there", "Opens a shell on the node that needs the mend.", "x", footer=3, low_priority=True
+        "trace.shell", "node shell", "Opens a shell on the node that needs the fix.", "x", footer=3, low_priority=True
     ),
-    page_action("trace.reverse", "reverse", "Traces from the other end to this one.", "R", footer=2, low_priority=True),
+    page_action("trace.reverse", "reverse", "Traces in the opposite direction.", "R", footer=2, low_priority=True),
 )

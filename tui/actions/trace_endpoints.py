@@ -1,4 +1,4 @@
-"""Parses trace endpoints: ``web``, ``db:5432``, ``dns:53/udp``, ``worker-1:8080``."""
+"""Parses the destination of a network trace, such as ``web``, ``db:5432``, ``dns:53/udp`` or ``worker-1:8080``."""
 
 from __future__ import annotations
 
@@ -15,30 +15,30 @@ _ENDPOINT = re.compile(r"(?:\[(?P<six>[^]]*)\]|(?P<name>[^/:]*))(?::(?P<port>\d+
 
 
 def parse_endpoint(text: str) -> tuple[str, int, str] | str:
-    """Returns name, port (0 for none) and protocol, or an error message."""
+    """Parses ``NAME[:PORT][/PROTOCOL]`` into name, port (0 if absent) and protocol, or returns an error message."""
     text = text.strip()
     if text.count(":") > 1 and not text.startswith("["):
-        return (text, 0, "tcp") if is_address(text) else f"{text} is no name with a port; db:5432 is one."
+        return (text, 0, "tcp") if is_address(text) else f"{text} is not a valid NAME:PORT, such as db:5432."
     match = _ENDPOINT.fullmatch(text)
     name = (match["six"] or match["name"] or "") if match else ""
     if match is None or not (name or match["port"]):
-        return f"{text or 'Nothing'} is no end of a trace; db, db:5432 or dns:53/udp are."
+        return f"{text or 'An empty name'} is not a valid endpoint; use db, db:5432 or dns:53/udp."
     port, protocol = int(match["port"] or 0), match["protocol"] or "tcp"
     if match["port"] and not 0 < port < 65536:
-        return f"There is no port {match['port']}; ports go from 1 to 65535."
+        return f"Invalid port {match['port']}; use 1 to 65535."
     if protocol not in ("tcp", "udp"):
-        return f"{protocol} is not traced; tcp and udp are."
+        return f"{protocol} cannot be traced; use tcp or udp."
     return name, port, protocol
 
 
 def target(snapshot: Snapshot, name: str, port: int, protocol: str) -> Key | str:
-    """Resolves a name to an object, or returns it unchanged if it is an address outside the swarm.
+    """Resolves a trace destination to an object's key, or returns ``name`` unchanged if it is outside the swarm.
 
     An empty name means a published port on every node. Raises ``LookupError`` if nothing matches.
     """
     if not name:
         if not any((one.port, one.protocol) == (port, protocol) for one in relations(snapshot).ports):
-            raise LookupError(f"Nobody publishes port {port}.")
+            raise LookupError(f"Port {port} is not published.")
         return ""
     key = find(snapshot, name, KINDS)
     if isinstance(key, Key):

@@ -1,4 +1,4 @@
-"""Traffic actions: connections of a row, of its peer and of the whole swarm, and the switch to reachability."""
+"""Actions for the traffic view, which lists the network connections of one object or of the whole swarm."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def _is_other(context: ActionContext) -> Applies:
 def _exists(context: ActionContext) -> Applies:
     key = context.target
     gone = key is not None and get(context.snapshot, key) is None
-    return f"the {key.kind.value} is gone" if key is not None and gone else True
+    return f"the {key.kind.value} no longer exists" if key is not None and gone else True
 
 
 def _to_object(context: ActionContext) -> None:
@@ -47,7 +47,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="traffic",
         title="traffic",
-        help="Shows who calls it, whom it calls, over which network, and what it listens on.",
+        help="Shows its inbound and outbound connections, their networks, and its listening ports.",
         keys=("m",),
         low_priority=True,
         kinds=_SIDES,
@@ -59,8 +59,8 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="side.traffic",
-        title="its traffic",
-        help="Shows the traffic of the other side.",
+        title="peer traffic",
+        help="Shows the traffic of the peer.",
         keys=("enter",),
         low_priority=True,
         kinds=_SIDES,
@@ -72,8 +72,8 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="side.object",
-        title="go to it",
-        help="Goes to the other side in its list.",
+        title="go to peer",
+        help="Goes to the peer in its list.",
         keys=("o",),
         low_priority=True,
         kinds=_SIDES,
@@ -85,16 +85,16 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="flows",
-        title="who talks to whom",
-        help="Shows who talks to whom in the whole swarm, and what nobody uses.",
+        title="swarm traffic",
+        help="Shows the connections in the whole swarm, and what has no traffic.",
         group="Program",
         verb="flows",
         run=Opens("traffic"),
     ),
     ActionSpec(
         id="matrix.does",
-        title="what does",
-        help="Shows who really talks to whom, in place of who could.",
+        title="traffic",
+        help="Shows actual traffic instead of reachability.",
         keys=("m",),
         low_priority=True,
         views=frozenset({"topology"}),
@@ -104,8 +104,8 @@ TRAFFIC: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="matrix.can",
-        title="what can",
-        help="Shows who could talk to whom, in place of who does.",
+        title="reachability",
+        help="Shows reachability instead of actual traffic.",
         keys=("m",),
         low_priority=True,
         views=_VIEW,

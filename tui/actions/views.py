@@ -1,6 +1,6 @@
-"""Views and pages by ID, with their ``:`` names and the kinds of their rows.
+"""Declares all views and pages: their IDs, the ``:`` commands that open them and the kinds of their rows.
 
-Titles, keys and order come from ``tui.frame.tabs``, which the skeleton frame also uses.
+Titles, keys and order come from ``tui.frame.tabs``, which the placeholder screen drawn at startup also uses.
 """
 
 from __future__ import annotations
@@ -20,17 +20,17 @@ _TRAFFIC = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER})
 
 
 class ViewSpec(Struct, frozen=True, kw_only=True):
-    """List view or page."""
+    """Declaration of a list view, such as Services, or of a page, such as Logs."""
 
     id: str
     title: str
     description: str
-    """Fragment for help: ``list of services``."""
+    """Sentence fragment for the help page, e.g. ``list of services``."""
     aliases: tuple[str, ...] = ()
-    """``:`` names besides its ID."""
+    """Alternative ``:`` commands that open the view, in addition to its ID."""
     key: str = ""
     kinds: frozenset[Kind] = frozenset()
-    """Kinds of rows that it can contain."""
+    """Kinds of object that the view's rows can represent."""
 
 
 #: Pages whose title is not their id.
@@ -69,14 +69,14 @@ LISTS: tuple[ViewSpec, ...] = (
         "topo map",
         frozenset({Kind.SERVICE, Kind.NETWORK}),
     ),
-    _view("events", "what happened", "ev event", ALL_KINDS),
+    _view("events", "recent events", "ev event", ALL_KINDS),
     _view("volumes", "list of volumes", "vol volume", frozenset({Kind.VOLUME})),
     _view("images", "list of images", "img", frozenset({Kind.IMAGE})),
     _view("configs", "list of configs", "cfg config", frozenset({Kind.CONFIG})),
     _view("secrets", "list of secrets", "sec secret", frozenset({Kind.SECRET})),
     _view("ports", "published ports and conflicts", "port", _TRAFFIC),
-    _view("tree", "stacks and services with all that belongs to them", "", ALL_KINDS),
-    _view("grid", "nodes, each with a sign for every task on it", "", frozenset({Kind.NODE})),
+    _view("tree", "stacks and services with their resources", "", ALL_KINDS),
+    _view("grid", "nodes, with a symbol for each task", "", frozenset({Kind.NODE})),
     _view("rollouts", "services that are updating, paused, rolled back or recently changed", "", _SERVICE),
 )
 
@@ -87,21 +87,21 @@ MORE_IDS: tuple[str, ...] = tuple(view for view, _ in MORE)
 INNER: tuple[ViewSpec, ...] = (
     _view("endpoints", "endpoints of a network", "", _TRAFFIC),
     _view("rollout", "one rollout, replica by replica", "", frozenset({Kind.TASK})),
-    _view("traffic", "who talks to whom", "", _TRAFFIC | {Kind.NODE}),
+    _view("traffic", "observed connections", "", _TRAFFIC | {Kind.NODE}),
     _view("capture", "packets of containers"),
-    _view("names", "names that a container may use, and what its resolver answers"),
+    _view("names", "DNS names of a container, and how they resolve"),
     _view("journal", "changes made from here"),
-    _view("doctor", "what is wrong with the networks of all nodes"),
+    _view("doctor", "network problems on all nodes"),
     _view(
         "alarms",
-        "what rang, and the rules",
+        "fired alarms and alarm rules",
         "",
         frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}),
     ),
     _view("files", "files of a container or volume"),
     _view("top", "busiest containers of the whole swarm", "", frozenset({Kind.CONTAINER, Kind.TASK})),
-    _view("forwards", "ports of containers on this machine"),
-    _view("disk", "room that docker takes on every node", "", frozenset({Kind.NODE})),
+    _view("forwards", "container ports forwarded to this machine"),
+    _view("disk", "docker's disk usage on every node", "", frozenset({Kind.NODE})),
 )
 
 #: Pages: text or a table about one subject; ``esc`` goes back.
@@ -111,17 +111,17 @@ PAGES: tuple[ViewSpec, ...] = (
     _view("layers", "layers of an image", "", frozenset({Kind.IMAGE})),
     _view("yaml", "all fields of an object", "", ALL_KINDS),
     _view("logs", "log of a container, task or service", "", _TRAFFIC),
-    _view("trace", "every hop from one end to another", "", _TRAFFIC | {Kind.NODE}),
+    _view("trace", "every hop from source to destination", "", _TRAFFIC | {Kind.NODE}),
     _view("why", "why it is failing or pending", "", frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK})),
     _view("all", "a command on all replicas or nodes", "", frozenset({Kind.SERVICE})),
-    _view("reach", "how a node is reached, and its mapping", "", frozenset({Kind.NODE})),
+    _view("reach", "SSH connection and settings of a node", "", frozenset({Kind.NODE})),
     _view("join", "machines that join the swarm"),
     _view("tokens", "join tokens, unlock key and settings of the swarm"),
-    _view("unlock", "the key of a locked swarm"),
+    _view("unlock", "unlock a locked swarm"),
     _view("help", "keys that work here"),
-    _view("info", "facts about the engine and the swarm"),
+    _view("info", "engine and swarm information"),
     _view("drivers", "network drivers and the container network model"),
-    _view("form", "form of a change", "", frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER})),
+    _view("form", "create/edit form", "", frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.CONTAINER})),
     _view("contexts", "docker contexts"),
 )
 

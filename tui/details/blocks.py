@@ -11,13 +11,13 @@ from tui.text.span import BLANK, Line
 
 
 class Block(Struct, frozen=True):
-    """Titled block whose rows are cut to its width."""
+    """A titled section of a page, such as "Swarm" on the overview. Its rows are truncated to its width."""
 
     title: str
     rows: tuple[Line | Block, ...]
-    """A nested block is drawn as its title rule, which starts a new section in the same column."""
+    """The block's content. A nested ``Block`` starts a subsection, drawn as a horizontal rule with its title."""
     right: str = ""
-    """Text at the right end of the rule, such as a count."""
+    """Text at the right end of the title line, such as a count."""
 
 
 #: Padding on each side of a column's text, in cells.
@@ -25,14 +25,14 @@ MARGIN = 2
 
 
 def text_cells(width: int) -> int:
-    """Returns the cells available for text in a column of ``width``."""
+    """Returns the width available for text in a column that is ``width`` cells wide."""
     return max(width - 2 * MARGIN, 8)
 
 
 def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = ()) -> Line:
-    """Draws the title rule of adjacent blocks: ``── Swarm ───┬── Nodes ─── 8 ──``.
+    """Draws the horizontal line with the titles of side-by-side blocks: ``── Swarm ───┬── Nodes ─── 8 ──``.
 
-    ``above`` lists the columns where the dividers of the blocks above end.
+    ``above`` lists the x positions where the vertical dividers of the blocks above meet this line.
     """
     total = sum(widths) + len(widths) - 1
     cells: list[tuple[str, str]] = [("─", "line")] * total
@@ -69,7 +69,7 @@ def _write(cells: list[tuple[str, str]], at: int, row: Line) -> None:
 
 
 def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
-    """Joins neighbouring cells of one style."""
+    """Merges adjacent cells that have the same style."""
     out: list[tuple[str, str]] = []
     for char, style in cells:
         if out and out[-1][1] == style:
@@ -91,7 +91,10 @@ def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
 
 
 def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, above: Sequence[int] = ()) -> list[Line]:
-    """Renders blocks side by side under their rule, in exactly ``height`` rows; the last row counts any overflow."""
+    """Renders blocks side by side below their title rule, in exactly ``height`` rows.
+
+    If a block overflows, its last row shows the number of omitted rows.
+    """
     out = [rule(blocks, widths, above)]
     bodies = [clip_rows(block.rows, height - 1) for block in blocks]
     for index in range(height - 1):
@@ -103,13 +106,15 @@ def side_by_side(blocks: Sequence[Block], widths: Sequence[int], height: int, ab
             if isinstance(inner, Block):
                 row += rule((inner,), (width,))
                 continue
-            row += [(" " * MARGIN, ""), *fit(cut_line(inner, text_cells(width)), width - MARGIN)]
+            text = cut_line(inner, text_cells(width))
+            # Padding at the end of a row would be truncated to "…" as soon as the pane has a scroll bar.
+            row += [(" " * MARGIN, ""), *(fit(text, width - MARGIN) if column < len(widths) - 1 else text)]
         out.append(tuple(row))
     return out
 
 
 def clip_rows(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Block]:
-    """Returns at most ``height`` rows; on overflow the last row counts the omitted ones."""
+    """Returns at most ``height`` rows. On overflow, the last row shows the number of omitted rows."""
     if len(rows) <= height:
         return rows
     if height < 1:

@@ -13,9 +13,8 @@ from tui.text.span import Line
 
 
 def command_lines(command: str, cells: int, style: str = "muted") -> list[Line]:
-    """Wraps a command between arguments at ``cells``; continuation rows are indented by two.
-
-    An option stays with its value if both fit on a row.
+    """Wraps a command between arguments to ``cells`` columns, indenting continuation rows by two. An option stays with
+    its value if both fit on a row.
     """
     rows: list[str] = []
     current = ""

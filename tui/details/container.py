@@ -23,7 +23,7 @@ from tui.text.span import Line, line
 
 
 def container_name(container: Container, snapshot: Snapshot) -> str:
-    """Short name: ``webapp1.2`` for a task's container, else the container's own."""
+    """Returns a short name such as ``webapp1.2`` for a task's container, otherwise the container's name."""
     related = relations(snapshot)
     name = related.short_name(container.name, container.task_id)
     task = related.task_of(container) if name == container.name else None  # renamed, or not a replica
@@ -39,9 +39,10 @@ def is_past(container: Container, snapshot: Snapshot) -> bool:
 
 
 def container_status(container: Container, snapshot: Snapshot) -> tuple[str, str]:
-    """Returns the state and its display text; the caller adds the uptime of a running container.
+    """Returns a container's state name and its display text, such as ``("failed", "exited 1")``.
 
-    An exited container takes its task's outcome, so an unrequested kill counts as a failure.
+    The text is empty unless the container has exited. An exited container counts as failed if its task failed, as it
+    does after a kill that Swarm did not request.
     """
     h = container_health(container)
     if container.state == "exited":
@@ -53,7 +54,7 @@ def container_status(container: Container, snapshot: Snapshot) -> tuple[str, str
 
 
 def container_state_line(container: Container, ctx: RenderContext) -> Line:
-    """``● up 9d``, ``◐ starting``, ``✗ exited 126``."""
+    """Formats the container's state: ``● up 9d``, ``◐ starting``, ``✗ exited 126``."""
     status, text = container_status(container, ctx.snapshot)
     if not text and status in ("running", "healthy"):
         since = age(container.since, ctx.now)
@@ -68,7 +69,10 @@ def container_state_line(container: Container, ctx: RenderContext) -> Line:
 def container_detail(
     container: Container, ctx: RenderContext, cells: int, extra: ContainerDetail | None = None, *, full: bool = False
 ) -> Detail:
-    """Describes a container. ``extra`` is its inspect result; ``full`` is for the describe page."""
+    """Builds a container's detail pane, or the longer describe page if ``full`` is set.
+
+    ``extra`` is the result of inspecting the container, if available.
+    """
     snapshot = ctx.snapshot
     sheet = Sheet(ctx, cells, full=full)
     _summary(sheet, container, extra)
@@ -166,11 +170,11 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
     attached = extra.networks if extra is not None and extra.networks else container.networks
     if mode == "host":
         sheet.head("Networks", "host")
-        sheet.text(("No sandbox of its own: it uses the interfaces and ports of the node.", "muted"))
+        sheet.text(("No separate network namespace: it uses the node's interfaces and ports.", "muted"))
         return
     if mode.startswith("container:"):
         sheet.head("Networks", "of another container")
-        sheet.text(f"It shares the sandbox of {mode.partition(':')[2][:12]}.")
+        sheet.text(f"Shares the network namespace of {mode.partition(':')[2][:12]}.")
         return
     if not attached:
         sheet.head("Networks", "none")
@@ -178,7 +182,7 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
     rows = [(line(a.network), line(_address(a)), ((a.mac if sheet.full else a.gateway, "muted"),)) for a in attached]
     sheet.grid(("Networks", "address", "MAC" if sheet.full else "gateway"), rows, cuts="m")
     aliases = sorted({alias for a in attached for alias in a.aliases if not container.id.startswith(alias)})
-    names = line(("names ", "muted"), listing(aliases, max_items=6)) if aliases else ()
+    names = line(("aliases ", "muted"), listing(aliases, max_items=6)) if aliases else ()
     sandbox = line(("sandbox ", "muted"), extra.sandbox_id[:12]) if extra is not None and extra.sandbox_id else ()
     sheet.text(spaced(sandbox, names), hang=2)
     if sheet.full and extra is not None:
@@ -221,20 +225,20 @@ def _configuration(sheet: Sheet, container: Container, extra: ContainerDetail) -
     command = join(redacted_arguments((*extra.entrypoint, *extra.command))) or redacted_text(container.command)
     sheet.fact("command", command)
     where = labelled("in", extra.workdir) if extra.workdir else ""
-    sheet.fact("user", spaced(extra.user or "default of the image, else root", where))
-    sheet.fact("host name", extra.hostname if not container.id.startswith(extra.hostname or "?") else "")
+    sheet.fact("user", spaced(extra.user or "image default, or root", where))
+    sheet.fact("hostname", extra.hostname if not container.id.startswith(extra.hostname or "?") else "")
     sheet.environment(extra.env)
     limits = (
         format_resources(extra.nano_cpus, extra.memory),
         f"{extra.pids_limit} processes" if extra.pids_limit > 0 else "",
     )
     sheet.fact("limits", ", ".join(filter(None, limits)) or ("none", "muted"))
-    special = {"privileged": extra.privileged, "read only root": extra.read_only, "init": extra.init, "tty": extra.tty}
-    sheet.fact("special", (", ".join(word for word, on in special.items() if on), "warn" if extra.privileged else ""))
+    special = {"privileged": extra.privileged, "read-only root": extra.read_only, "init": extra.init, "tty": extra.tty}
+    sheet.fact("options", (", ".join(word for word, on in special.items() if on), "warn" if extra.privileged else ""))
     sheet.fact("caps", capabilities(extra))
     sheet.fact("security", ", ".join(extra.security) if sheet.full else "")
     if container.service_id:
-        sheet.fact("restart", "by the swarm")
+        sheet.fact("restart", "managed by the swarm")
     else:
         limit = f", at most {extra.restart_max} times" if extra.restart_max else ""
         sheet.fact("restart", (extra.restart_policy or "no") + limit)

@@ -24,7 +24,7 @@ LOG_LINES, _LOG_ROWS = 20, 6
 
 
 class LastLogLines(Struct, frozen=True):
-    """The end of a task's log; ``problem`` is why it cannot be read."""
+    """The last lines of a task's log. If they could not be fetched, ``problem`` contains the reason."""
 
     lines: tuple[str, ...] = ()
     problem: str = ""
@@ -51,9 +51,9 @@ def state_time(task: Task) -> float:
 
 
 def error_block(sheet: Sheet, tasks: Sequence[Task], title: str = "Last errors", *, on_node: bool = False) -> None:
-    """Adds the ``Last errors`` section: newest first, with identical errors grouped and counted.
+    """Adds the tasks' errors to a detail pane, newest first, with identical errors grouped and counted.
 
-    ``on_node`` is for the tasks of one node; they are labelled by task name instead of slot and node.
+    Set ``on_node`` if all tasks are on one node; they are then labelled by task name instead of slot and node.
     """
     errored = sorted((t for t in tasks if error_text(t)), key=state_time, reverse=True)
     if not errored:
@@ -94,14 +94,20 @@ def _head(sheet: Sheet, task: Task, on_node: bool) -> tuple[tuple[str, str], ...
 
 
 def described_failure(key: Key, snapshot: Snapshot) -> Task | None:
-    """Returns the task whose last log lines a description shows: the newest failed task that had a container."""
+    """Returns the failed task whose last log lines are shown on the describe page of the service or task ``key``.
+
+    This is the newest failed task that had a container.
+    """
     own = snapshot.tasks.get(key.id)
     tasks = relations(snapshot).tasks_of(key.id) if key.kind is Kind.SERVICE else (own,) if own is not None else ()
     return max((t for t in tasks if t.failed and t.container_id), key=state_time, default=None)
 
 
 def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) -> None:
-    """Adds ``Last log lines`` for the newest task whose log was fetched; ``whole`` shows all lines."""
+    """Adds the "Last log lines" section to a detail pane, for the newest of ``tasks`` whose log was fetched.
+
+    With ``whole``, shows all fetched lines instead of only the last few.
+    """
     logs = sheet.ctx.last_logs
     read = (task for task in tasks if task.id in logs)
     task = max(read, key=lambda one: (not logs[one.id].loading, state_time(one)), default=None)
@@ -116,6 +122,6 @@ def last_log_block(sheet: Sheet, tasks: Iterable[Task], *, whole: bool = False) 
 
 
 def last_log_rows(task: Task, ctx: RenderContext, cells: int) -> list[Line]:
-    """Returns the last two log lines for a compact detail; they are more useful than an explanation of the error."""
+    """Returns a task's last two log lines for the compact detail pane, where they replace the error's explanation."""
     lines = ctx.last_logs[task.id].lines[-2:] if task.id in ctx.last_logs else ()
     return [one_row("" if at else "log", text, cells=cells) for at, text in enumerate(lines)]

@@ -1,4 +1,4 @@
-"""Formats an event as one row, for event strips and the event list, and finds its object."""
+"""Formats Docker events as rows for the event list and the recent-events panels, and finds each event's object."""
 
 from __future__ import annotations
 
@@ -33,7 +33,11 @@ _KINDS = {kind.value: kind for kind in Kind if kind not in (Kind.STACK, Kind.PRO
 
 
 def event_key(event: Event) -> Key | None:
-    """Returns the key of an event's object, or ``None`` for markers and unsupported types."""
+    """Returns the key of the Docker object that an event is about.
+
+    Returns ``None`` for unsupported object types, and for entries that only mark a gap or reconnect in the event
+    stream.
+    """
     kind = _KINDS.get(event.type)
     if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
         return None
@@ -43,7 +47,10 @@ def event_key(event: Event) -> Key | None:
 
 
 def event_object(event: Event) -> str:
-    """Returns the object's short name; a task's container keeps four characters of the task ID: ``webapp1.2.k2v9``."""
+    """Returns the short name of an event's object.
+
+    The name of a task's container includes four characters of the task ID: ``webapp1.2.k2v9``.
+    """
     name = event.name or event.id[:12]
     task = event.attributes.get("com.docker.swarm.task.id", "")
     if task and name.endswith(f".{task}"):
@@ -52,7 +59,7 @@ def event_object(event: Event) -> str:
 
 
 def event_action(event: Event) -> Line:
-    """Formats the action with its severity symbol: ``✗ failed``."""
+    """Formats a Docker event's action with a symbol for its severity: ``✗ failed``."""
     action, _, _ = event.action.partition(":")
     action = _SHORT.get(action, action)
     if event.source is EventSource.GAP:
@@ -65,7 +72,7 @@ def event_action(event: Event) -> Line:
 
 
 def event_time(event: Event, ctx: RenderContext, fine: bool = False) -> Line:
-    """Formats the time by the local clock, or the date for other days; ``fine`` adds milliseconds."""
+    """Formats an event's local time, or its date if it is not from today. ``fine`` adds milliseconds."""
     text = clock(event.at, ctx.now)
     if fine and ":" in text[:3] and len(text) == 8:
         return line((text, "muted"), (f".{int(event.at * 1000) % 1000:03d}", "faint"))
@@ -73,7 +80,7 @@ def event_time(event: Event, ctx: RenderContext, fine: bool = False) -> Line:
 
 
 def format_clock_skew(ahead: float) -> str:
-    """Returns ``37 s ahead`` or ``1 h 2 min behind``; empty for normal skew."""
+    """Formats a clock offset in seconds as ``37 s ahead`` or ``1 h 2 min behind``; empty within ``MAX_CLOCK_SKEW``."""
     if abs(ahead) <= MAX_CLOCK_SKEW:
         return ""
     return f"{duration(round(abs(ahead)))} {'ahead' if ahead > 0 else 'behind'}"
@@ -90,10 +97,10 @@ def _is_noise(event: Event) -> bool:
 
 
 def newest(log: EventLog, count: int) -> list[Event]:
-    """Returns the newest ``count`` events for a strip, newest first.
+    """Returns the newest ``count`` events for a recent-events panel, newest first.
 
     Skips noise that would crowd out the rest: exec events (three per health check) and node updates without a visible
-    change. The event list still shows them.
+    change. The full event list still shows them.
     """
     window = 4 * count
     while True:
@@ -105,7 +112,7 @@ def newest(log: EventLog, count: int) -> list[Event]:
 
 
 def newest_of(log: EventLog, service_id: str, count: int) -> list[Event]:
-    """The newest ``count`` events of one service, of its tasks and of their containers, newest first."""
+    """Returns the newest ``count`` events of a service, its tasks and their containers, newest first."""
     matching = (event for event in reversed(log.tail(_LOOK_BACK)) if not _is_noise(event) and _is_of(event, service_id))
     return list(islice(matching, count))
 
@@ -116,7 +123,7 @@ def _is_of(event: Event, service_id: str) -> bool:
 
 
 def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
-    """An event within ``width`` cells: node and type only where there is room."""
+    """Formats an event within ``width`` cells. The node and type are included only if they fit."""
     if event.source in (EventSource.GAP, EventSource.STREAM):
         return mark_line(event, ctx, width)
     sizes = _WIDE if width >= 130 else _MIDDLE if width >= 90 else _NARROW
@@ -136,7 +143,7 @@ def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
 
 
 def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:
-    """Renders a gap, or a stream disconnect or reconnect, as a dashed rule with text."""
+    """Renders a marker (a gap in the events, a stream disconnect or a reconnect) as a labelled dashed line."""
     gap = event.source is EventSource.GAP
     head = f" {sym('look')} {'gap' if gap else event.action or 'stream'} "
     text = line((head, "warn" if gap or event.severity in ("warn", "err") else "muted"), (event.text, ""), " ")

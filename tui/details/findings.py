@@ -1,11 +1,10 @@
-"""The findings list: worst first, each with its full error and suggested keys."""
+"""The "Needs attention" list of problems in the swarm: worst first, each with its error and suggested keys."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
 from backends.model import Changes, Key, Kind, Service, Snapshot, Value
-from backends.quoting import command_line
 from backends.state.findings import Finding, findings
 from tui.details.container import container_detail
 from tui.details.network.network import network_detail
@@ -16,21 +15,18 @@ from tui.locations import Location
 from tui.look.symbols import health_state
 from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock
-from tui.text.clean import clean
-from tui.text.fit import width, words_within, wrap, wrap_line
+from tui.text.fit import wrap, wrap_line
 from tui.text.span import Line, Span
 
-#: Cells of padding around the lines below a row: in a normal pane, and for the expanded row of a narrow pane.
-_MARGINS, _MARGINS_OPENED = 10, 6
 #: Minimum width of WHAT in a narrow pane, where it takes priority over SINCE and KIND.
 _WHAT = 45
 
 
 class FindingRow(Value, frozen=True, kw_only=True):
-    """A finding and its position in the list."""
+    """A row of the "Needs attention" list: one detected problem and its position."""
 
     key: Key
-    """The key of the finding's object, unless another finding already uses it."""
+    """Unique row key: the key of the finding's object, unless another row already uses that key."""
     position: int
     finding: Finding
 
@@ -55,43 +51,33 @@ def _what(row: FindingRow, ctx: RenderContext) -> Line:
 
 
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
+    """Formats the finding's start as a time of day, a date or a year, depending on its age."""
     when = clock(row.finding.since, ctx.now)
-    if len(when) == 8 and when[2] == ":":
-        when = when[:5]
+    when = when[:5] if when[2:3] == ":" else when[:4] if when[:4].isdigit() else when[:6]
     return ((f"since {when}" if when else "", "muted"),)
 
 
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines below a row: the rest of a truncated message, the full error, and suggestions."""
+    """Returns the lines shown below a finding: its full error text and the suggested keys."""
     f = row.finding
-    # Room that the other columns leave for WHAT.
-    rest = _rest(f.message, cells + _MARGINS - 4 - (10 + 8 + 17 + 11 + 4 * 2))
-    rows = _labelled("", ((rest, ""),), cells) if rest else []
+    rows: list[Line] = []
     if f.error:
         style = "err" if f.severity == "err" else "warn"
         for index, part in enumerate(wrap(f.error, max(cells - 9, 20))):
             rows.append((("error    " if index == 0 else " " * 9, style), (part, "")))
-    if f.severity == "err" and f.suggestions != ("open",):
+    if (f.severity == "err" and f.suggestions != ("open",)) or "rollback" in f.suggestions:
         rows += _labelled("try", suggestion_line(f, ctx), cells)
     return rows
 
 
 def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the rest of the message and the error, for a narrow pane.
+    """Returns the lines shown below an expanded finding in a narrow pane: its error text.
 
-    Key hints are omitted to fit more findings; the footer has them too.
+    Key hints are added only if a rollback is suggested, because the footer does not show that key.
     """
     f = row.finding
-    room = cells + _MARGINS_OPENED - 4
-    with_since = room - (10 + 17 + 11 + 3 * 2)
-    rest = _rest(f.message, max(8, with_since if with_since >= _WHAT else room - (10 + 17 + 2 * 2)))
-    return [((part, ""),) for text in (rest, f.error) for part in wrap(text, max(cells, 20))]
-
-
-def _rest(message: str, column_width: int) -> str:
-    """Returns the part of a message that the column cuts off, if any."""
-    text = clean(message)
-    return "" if width(text) <= column_width else text[len(words_within(text, column_width - 1)) :].lstrip()
+    rows: list[Line] = [((part, ""),) for part in wrap(f.error, max(cells, 20))]
+    return [*rows, suggestion_line(f, ctx)] if "rollback" in f.suggestions else rows
 
 
 def _labelled(label: str, row: Line, cells: int) -> list[Line]:
@@ -103,32 +89,23 @@ def _labelled(label: str, row: Line, cells: int) -> list[Line]:
 
 
 def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
-    """Formats suggested keys and commands: ``l logs   enter tasks   docker service rollback shop_worker``."""
+    """Formats the key hints suggested for a problem: ``l logs   enter tasks   ^l roll back to shop/worker:1.9``."""
     opens = {Kind.SERVICE: "tasks", Kind.NODE: "tasks", Kind.NETWORK: "endpoints"}.get(finding.kind, "describe")
     keys = {
         "logs": ("l", "logs"),
         "open": ("enter", opens),
         "why": ("w", "why"),
         "nodes": ("2", "nodes"),
-        "doctor": ("enter", "evidence and mend"),
+        "doctor": ("enter", "evidence and fix"),
+        "rollback": ("^l", finding.hint),
     }
     out: list[Span] = []
-    for name in finding.suggestions:
-        if out and (name in keys or name == "rollback"):
-            out.append(("   ", ""))
-        if name in keys:
-            key, label = keys[name]
-            out += [(ctx.hint(key), "strong bold"), (f" {label}", "muted")]
-        elif name == "rollback":
-            out += [
-                (command_line("docker service rollback", finding.name), ""),
-                (f"  {finding.hint.replace('roll back', 'goes back')}", "muted"),
-            ]
+    for key, label in (keys[name] for name in finding.suggestions if name in keys):
+        out += [("   " if out else "", ""), (ctx.hint(key), "strong bold"), (f" {label}", "muted")]
     return tuple(out)
 
 
 def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
-    """Returns the detail of the finding's object."""
     snapshot, key = ctx.snapshot, row.finding.key
     service: Service | None = snapshot.services.get(key.id)
     if service is not None:
@@ -144,7 +121,10 @@ def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
-    """Returns the empty-state text while tasks are loading, or on a worker, which cannot see other nodes."""
+    """Returns the title and text to show instead of "No problems" when the check is incomplete, otherwise ``None``.
+
+    It is incomplete while tasks are loading, and on a worker, which cannot see other nodes.
+    """
     snapshot = ctx.snapshot
     pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))
     if any(
@@ -153,7 +133,9 @@ def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
         and (service.running < service.desired or len(snapshot.services) <= MAX_SERVICES)
         for service in pending
     ):
-        return "Checking…", "The tasks of the services are being read."
+        if problem := snapshot.manager_problem or snapshot.link.problem:
+            return "The services' tasks have not been checked.", problem
+        return "Checking…", "Loading the services' tasks."
     if not snapshot.in_swarm or snapshot.is_manager:
         return None
     why = "The rest of the swarm is visible from a manager only."
@@ -176,15 +158,15 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
             lambda r, m: r.position,
             keep=True,
         ),
-        Column("kind", "", 8, lambda r, m: ((r.finding.kind.value, "muted"),), drop=1),
+        Column("kind", "", 9, lambda r, m: ((r.finding.kind.value, "muted"),), drop=1),
         Column("name", "", 17, lambda r, m: ((r.finding.name, "bold"),), cut="m", keep=True),
-        Column("what", "", 0, _what, cut="w", keep=True, narrow=_WHAT),
-        Column("since", "", 11, _since, align="r", drop=2),
+        Column("what", "", 0, _what, cut="w", keep=True, narrow=_WHAT, wraps=True),
+        Column("since", "", 12, _since, align="r", drop=2),
     ),
     order=("state",),
     under=_under,
     expanded=_expanded,
-    follows=True,
+    cursor_stays_on_top=True,
     filters={
         "state": lambda r, m: r.finding.word,
         "kind": lambda r, m: r.finding.kind.value,
@@ -193,7 +175,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     haystack=lambda r, m: f"{r.finding.word}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.message}",
     fault=lambda r, m: r.finding.severity in ("err", "warn"),
     detail=_detail,
-    empty=("All is well.", "Nothing needs attention."),
+    empty=("No problems.", "Nothing needs attention."),
     empty_override=_empty_text,
     needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
 )

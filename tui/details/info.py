@@ -1,4 +1,4 @@
-"""The ``:info`` page: engine and swarm, unusual settings first."""
+"""The ``:info`` page, which shows the engine's and the swarm's settings, unusual ones first."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ THREE_COLUMN_WIDTH, TWO_COLUMN_WIDTH = 150, 100
 
 
 def info_title(ctx: RenderContext) -> str:
-    """Name of the engine that the page describes."""
+    """Returns the name of the engine that the page describes."""
     engine = ctx.snapshot.engine
     return engine.name if engine is not None and engine.name else "this engine"
 
 
 def info(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """The whole page at a width; it may be longer than the screen."""
+    """Renders the ``:info`` page, ``cells`` columns wide. It may be taller than the screen."""
     engine = ctx.snapshot.engine
     if engine is None:
-        return (BLANK, line("  ", ("No engine has answered yet.", "strong bold")))
+        return (BLANK, line("  ", ("No engine has responded yet.", "strong bold")))
     out = [*_unusual(unusual_settings(engine), cells), BLANK]
     columns = 3 if cells >= THREE_COLUMN_WIDTH else 2 if cells >= TWO_COLUMN_WIDTH else 1
     widths = _widths(cells, columns)
@@ -73,7 +73,7 @@ def _unusual(settings: Sequence[UnusualSetting], cells: int) -> list[Line]:
         rows.append(line("  ", (sym("check"), "ok"), " Nothing unusual." if not settings else " No warnings."))
     names = min(max((width(u.what) for u in settings), default=0), max(20, cells // 3))
     for setting in settings:
-        fix = line(("to fix it  ", "muted"), setting.fix) if setting.fix else BLANK
+        fix = line(("to fix  ", "muted"), setting.fix) if setting.fix else BLANK
         inline = cells >= TWO_COLUMN_WIDTH
         room = max(cells - names - 10 if inline else cells - 8, 20)
         explanation = wrap_line(spaced((setting.explanation, "muted"), fix), room)
@@ -102,7 +102,7 @@ def _on(flag: bool) -> str:
 
 def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
     s = Sheet(ctx, cells, label=13)
-    down = f", down to {e.min_api_version}" if e.min_api_version else ""
+    down = f", minimum {e.min_api_version}" if e.min_api_version else ""
     s.fact("version", f"{e.version or 'unknown'}, API {e.api_version or '?'}{down}")
     s.fact("name", e.name)
     s.fact("id", e.id[: max(cells - 13, 12)])
@@ -122,17 +122,17 @@ def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
     held = ((e.containers_running, "running"), (e.containers_paused, "paused"), (e.containers_stopped, "stopped"))
     s.fact("containers", ", ".join(f"{number(count)} {word}" for count, word in held))
     s.fact("images", number(e.images))
-    s.fact("data in", e.root_dir)
+    s.fact("data root", e.root_dir)
     s.head("Storage and logs")
     s.fact("driver", e.storage_driver)
     s.fact("volumes", ", ".join(e.volume_plugins))
-    readability = "readable" if readable(e.logging_driver, None, e.version) else "unreadable for docker logs"
+    readability = "readable" if readable(e.logging_driver, None, e.version) else "not readable by docker logs"
     s.fact("logs", spaced(e.logging_driver, (readability if e.logging_driver else "", "muted")))
     s.fact("log drivers", ", ".join(e.log_plugins))
-    by = f", by {e.cgroup_driver}" if e.cgroup_driver else ""
+    by = f", driver {e.cgroup_driver}" if e.cgroup_driver else ""
     s.fact("cgroups", f"v{e.cgroup_version}{by}" if e.cgroup_version else e.cgroup_driver)
     s.head("Security")
-    s.fact("confined by", ", ".join(_security(text) for text in e.security) or ("nothing", "warn"))
+    s.fact("options", ", ".join(_security(text) for text in e.security) or ("none", "warn"))
     s.fact("rootless", "yes" if e.rootless else "no")
     s.head("Registries")
     s.fact("mirrors", ", ".join(e.registry_mirrors) or "none")
@@ -142,7 +142,7 @@ def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
 
 
 def _security(text: str) -> str:
-    """``seccomp (builtin)`` of ``name=seccomp,profile=builtin``."""
+    """Formats ``name=seccomp,profile=builtin`` as ``seccomp (builtin)``."""
     fields = dict(part.partition("=")[::2] for part in text.split(","))
     name = fields.pop("name", text)
     rest = ", ".join(value for value in fields.values() if value)
@@ -154,8 +154,8 @@ def _swarm(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
     m, snapshot = e.swarm, ctx.snapshot
     if m.state in ("", "inactive"):
         s.fact("state", state("none", "not in a swarm"))
-        s.fact("start one", command_line("docker swarm init --advertise-addr", m.node_addr or "ADDRESS"))
-        s.fact("join one", "docker swarm join --token TOKEN MANAGER:2377")
+        s.fact("to create", command_line("docker swarm init --advertise-addr", m.node_addr or "ADDRESS"))
+        s.fact("to join", "docker swarm join --token TOKEN MANAGER:2377")
     else:
         _membership(s, ctx, e)
     swarm = snapshot.swarm
@@ -166,12 +166,14 @@ def _swarm(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
         s.fact("pool", spaced(f"{pools} in /{swarm.subnet_size}", (f"{used} used", "muted")))
     local = [f"{base} in /{bits}" for base, bits in e.default_address_pools]
     local_count = sum(1 for n in snapshot.networks.values() if not n.is_swarm and n.subnets)
-    s.fact("local", spaced(", ".join(local) or "the engine's own pools", (f"{local_count} used on this node", "muted")))
+    s.fact(
+        "local", spaced(", ".join(local) or "the engine's default pools", (f"{local_count} used on this node", "muted"))
+    )
     if swarm is not None:
         s.head("Orchestration")
-        s.fact("keeps", f"{plural(swarm.task_history, 'past task')} per slot")
+        s.fact("task history", f"{plural(swarm.task_history, 'past task')} per slot")
         s.fact(
-            "heartbeat", duration(swarm.heartbeat) if swarm.heartbeat else "", ("   interval of node reports", "muted")
+            "heartbeat", duration(swarm.heartbeat) if swarm.heartbeat else "", ("   how often nodes report", "muted")
         )
         s.head("Certificates")
         s.fact(
@@ -183,12 +185,12 @@ def _swarm(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
         nodes = f"node certificates {duration(swarm.cert_expiry)}" if swarm.cert_expiry else ""
         s.fact("CA expires", spaced(ends, (nodes, "muted")))
         s.fact("rotation", "the root CA is being rotated" if swarm.root_rotation else "")
-    s.head("Network plugins", line((":drivers", "strong bold"), (" explains them", "muted")))
+    s.head("Network plugins", line((":drivers", "strong bold"), (" for details", "muted")))
     s.fact("drivers", " ".join(e.network_plugins))
     forwarding = line(
         state(
             "ready" if e.ipv4_forwarding else "failed",
-            "forwards IPv4" if e.ipv4_forwarding else "does not forward IPv4",
+            "IPv4 forwarding on" if e.ipv4_forwarding else "IPv4 forwarding off",
         )
     )
     s.fact("firewall", spaced(e.firewall or ("unknown", "muted"), forwarding))
@@ -210,7 +212,7 @@ def _membership(s: Sheet, ctx: RenderContext, e: EngineInfo) -> None:
         s.fact(
             "managers",
             spaced(
-                f"{q.managers} of {plural(m.nodes, 'node')}", (f"quorum {q.needed}, {q.survives} may fail", "muted")
+                f"{q.managers} of {plural(m.nodes, 'node')}", (f"quorum {q.needed}, can lose {q.survives}", "muted")
             ),
         )
     s.fact("address", m.node_addr)
@@ -243,11 +245,11 @@ _COMPARED: tuple[tuple[str, _Read], ...] = (
 
 
 def _node_differences(ctx: RenderContext, cells: int) -> Block:
-    """Differences between the nodes, as reported by the managers, and their consequences."""
+    """Renders a comparison of the nodes' engine versions, platforms, resources and plugins."""
     nodes = sorted(ctx.snapshot.nodes.values(), key=lambda n: n.name)
     s = Sheet(ctx, cells, label=13)
     if len(nodes) < 2:
-        s.text(("Only one node: nothing to compare.", "muted") if nodes else ("Only managers know the nodes.", "muted"))
+        s.text(("Only one node: nothing to compare.", "muted") if nodes else ("Only managers can list nodes.", "muted"))
         return Block("Differences between nodes", s.lines)
     rows: list[tuple[Line, ...]] = []
     same: list[str] = []
@@ -277,10 +279,12 @@ def _node_differences(ctx: RenderContext, cells: int) -> Block:
             )
     if rows:
         s.grid(
-            ("", "", ""), [(((("VALUE"), "muted"),), (("MOST", "muted"),), (("OTHERS", "muted"),)), *rows], cuts="mmm"
+            ("", "", ""),
+            [(((("VALUE"), "muted"),), (("MOST NODES", "muted"),), (("OTHERS", "muted"),)), *rows],
+            cuts="mmm",
         )
     else:
-        s.text((sym("check"), "ok"), " All nodes are alike.")
+        s.text((sym("check"), "ok"), " No differences.")
     if versions:
         s.head("Consequences")
         for value, who in versions[:3]:
@@ -292,7 +296,7 @@ def _node_differences(ctx: RenderContext, cells: int) -> Block:
     connected = set(ctx.snapshot.engines) | {ctx.snapshot.node_id}
     unconnected = [n.name for n in nodes if n.id not in connected]
     if unconnected:
-        s.head("Not asked")
+        s.head("Not connected")
         s.text((listing(unconnected, max_items=6), "muted"))
-        s.text(("Known from the managers only, not from their own engines.", "muted"))
+        s.text(("Data comes from the managers only, not from these nodes' engines.", "muted"))
     return Block("Differences between nodes", s.lines, plural(len(nodes), "node"))

@@ -17,7 +17,7 @@ from tui.text.ago import plural, size, span
 from tui.text.span import Line, line
 
 #: Why network metrics of containers are unavailable.
-HIDDEN = "/proc there is mounted with hidepid, and only root sees them"
+HIDDEN = "/proc is mounted with hidepid on the node, so only root can read them"
 #: Maximum width of a metric's graph, and the width of a replica's graph, in cells.
 _GRAPH, _SMALL = 60, 12
 #: A replica is an outlier if its CPU exceeds the median by this factor and by this many percentage points.
@@ -27,7 +27,7 @@ _REPLICAS = 12
 
 
 def percent(value: float) -> str:
-    """``98 %``, ``0.4 %``, ``0 %``."""
+    """Formats a percentage: ``98 %``, ``0.4 %``, ``0 %``."""
     return f"{value:,.0f} %" if value >= 0.95 or value < 0.05 else f"{value:.1f} %"
 
 
@@ -59,7 +59,7 @@ def _partial_prefix(load: Load) -> str:
 
 
 def rate_line(value: float) -> Line:
-    """Formats a rate; zero is muted."""
+    """Formats bytes per second as styled text; zero is dimmed."""
     return ((rate(value), "muted" if value < 1 else ""),)
 
 
@@ -69,33 +69,36 @@ def metric_line(text: str, near_limit: bool, quiet: bool = False) -> Line:
 
 
 def load_block(sheet: Sheet, key: Key) -> None:
-    """Adds an object's current and recent load, if collected; for a node also its disk usage."""
+    """Adds the "Load" section to a detail pane: current and recent CPU, memory, network and disk I/O.
+
+    For a node, the section also shows free disk space.
+    """
     ctx = sheet.ctx
     load, node = load_of(ctx.snapshot, key), _node(ctx, key)
     if load is None:
         if key.kind is Kind.NODE and node is not None:
-            sheet.head("Load", f"not read: {node.problem}" if node.problem else "not known")
-            sheet.text("" if node.problem else ("It takes Python or awk on the node.", "muted"))
+            sheet.head("Load", f"unavailable: {node.problem}" if node.problem else "unknown")
+            sheet.text("" if node.problem else ("Requires Python or awk on the node.", "muted"))
         return
     past = ctx.history(history_key(ctx.snapshot, key))
     shown = f"last {span(STEP * len(past))}, " if len(past) > 1 else ""
     sheet.head("Load", shown + sampling_summary(node) if node is not None else "")
     of = f" of {percent(load.cpu_limit)}" if load.cpu_limit else ""
-    throttled = f"waits for its limit {percent(100 * load.throttled)} of the time" if load.throttled >= 0.01 else ""
+    throttled = f"throttled {percent(100 * load.throttled)} of the time" if load.throttled >= 0.01 else ""
     _series(sheet, "cpu", [one.cpu for one in past], line(*cpu_line(load), of), load.cpu_limit or 100.0)
     sheet.fact("", (throttled, "warn"))
     of = f" of {size(load.memory_limit)}" if load.memory_limit else ""
-    killed = f"{plural(load.killed, 'process', 'processes')} killed for memory" if load.killed else ""
+    killed = f"{plural(load.killed, 'process', 'processes')} OOM-killed" if load.killed else ""
     _series(sheet, "memory", [one.memory for one in past], line(*memory_line(load), of), load.memory_limit)
     sheet.fact("", (killed, "err"))
     service = _service(ctx, key)
     if service is not None:
-        sheet.fact("reserves", format_resources(service.resources.reserve_cpu, service.resources.reserve_memory))
-    if node is not None and node.hidden:
+        sheet.fact("reserved", format_resources(service.resources.reserve_cpu, service.resources.reserve_memory))
+    if node is not None and node.network_hidden:
         sheet.fact("network", (f"hidden: {HIDDEN}", "muted"))
     if key.kind is Kind.NODE and node is not None and node.disk:
         sheet.fact("disk", line(*metric_line(size(node.disk_free), node.disk_pressure), f" of {size(node.disk)} free"))
-    for name, metric in (("net in", "received"), ("net out", "sent"), ("disk read", "read"), ("written", "written")):
+    for name, metric in (("net in", "received"), ("net out", "sent"), ("disk read", "read"), ("disk write", "written")):
         # Node history has only CPU and memory.
         values = [getattr(one, metric) for one in past] if key.kind is not Kind.NODE else ()
         if getattr(load, metric) >= 0:
@@ -117,16 +120,19 @@ def _node(ctx: RenderContext, key: Key) -> NodeLoad | None:
 
 
 def _service(ctx: RenderContext, key: Key) -> Service | None:
-    """Returns the service of a container or task, which defines its reservations."""
+    """Returns the service that owns a container or task; resource reservations are defined on the service."""
     snapshot = ctx.snapshot
     workload: Container | Task | None = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
     return snapshot.services.get(workload.service_id) if workload is not None else None
 
 
 def sampling_summary(node: NodeLoad) -> str:
-    """Returns ``every 2s, uses 0.4 % of a core``, naming the collector if it is a fallback."""
-    by = {"awk": " by awk", "docker": " by docker's stats"}.get(node.by, "")
-    return f"every {span(node.every)}{by}, takes {percent(node.cost)} of a core"
+    """Describes how often a node's load is sampled and at what CPU cost: ``every 2s, uses 0.4 % of a core``.
+
+    If a fallback collector (awk or ``docker stats``) is in use, the text includes its name.
+    """
+    by = {"awk": " via awk", "docker": " via docker stats"}.get(node.collector, "")
+    return f"every {span(node.interval)}{by}, uses {percent(node.cost)} of a core"
 
 
 def replicas_block(sheet: Sheet, key: Key) -> None:
@@ -160,7 +166,7 @@ def replicas_block(sheet: Sheet, key: Key) -> None:
 
 
 def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
-    """Formats the load as one row for small panes; empty if it is not collected."""
+    """Formats an object's CPU, memory, network and disk usage as one row; empty if there are no samples."""
     load = load_of(ctx.snapshot, key)
     if load is None:
         return ()

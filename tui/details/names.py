@@ -1,4 +1,4 @@
-"""Details of a DNS name: queries and answers, the fix, and the targets behind its address."""
+"""The detail pane of a DNS name looked up in a container: answers, suggested fix, and the tasks behind it."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def state_symbol(state: NameState) -> Span:
 def resolved_text(row: NameComparison) -> str:
     """Summarises the DNS answer: ``10.0.11.3``, ``7 addresses``, ``no such name``."""
     if not row.answers:
-        return "not asked"
+        return "not queried"
     first = row.answers[0]
     if len(first.addresses) > 1:
         return plural(len(first.addresses), "address", "addresses")
@@ -44,12 +44,15 @@ def resolved_text(row: NameComparison) -> str:
 
 
 def expected_text(row: NameComparison, ctx: RenderContext) -> str:
-    """Summarises what the swarm expects: ``matches``, ``10.0.10.5``, ``8 tasks, 1 changing``, ``on shop_backend``."""
+    """Summarises the DNS answer that Swarm's state predicts for a name, for the "expected" column.
+
+    Examples: ``matches``, ``10.0.10.5``, ``8 tasks, 1 changing``, ``on shop_backend``.
+    """
     key, expected = row.entry.key, row.addresses
     if key is None:
         if ctx.snapshot.in_swarm and not ctx.snapshot.is_manager:
-            return "only managers know"
-        return "nothing is called so" if row.state is NameState.WRONG else "a name outside"
+            return "needs a manager"
+        return "no such service" if row.state is NameState.WRONG else "external name"
     if expected is None:
         service = ctx.snapshot.services.get(key.id)
         on = [one.name for one in relations(ctx.snapshot).networks_of(service) if not one.ingress] if service else []
@@ -60,25 +63,27 @@ def expected_text(row: NameComparison, ctx: RenderContext) -> str:
             f"{plural(len(expected.tasks), 'task')}, {len(expected.changing)} changing" if expected.tasks else changing
         )
     if not expected.tasks:
-        return "nothing of it runs"
+        return "no running tasks"
     if row.state is NameState.OK:
-        return "the same"
+        return "matches"
     return expected.virtual_ip or listing([*expected.tasks], 2)
 
 
 def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int) -> Detail:
-    """Describes a row; ``c`` copies the fix."""
+    """Builds the detail view of a DNS name. The ``c`` key copies its fix command."""
     sheet, fault, host = Sheet(ctx, cells), row.fault, row.entry.host
     if names.problem:
-        sheet.text((f"{sym('look')} ", "warn"), f"Not asked: {names.problem}", hang=2)
+        sheet.text((f"{sym('look')} ", "warn"), f"Not queried: {names.problem}", hang=2)
     if fault is not None:
         sheet.text((f"{sym(SIGNS[row.state][0])} ", SIGNS[row.state][1]), (fault.message, "strong bold"), hang=2)
     if fault is not None and fault.fix:
         on = f" on {fault.fix_on}" if fault.fix_on else ""
         sheet.rows += command_lines(fault.fix, cells, "strong")
         restarts = "service update --" in fault.fix and "--publish" not in fault.fix
-        side_effect = ", and replaces its tasks one by one" if restarts else ""
-        sheet.text((f"mends it{on}{side_effect}; ", "muted"), (ctx.hint("c"), "strong bold"), (" copies", "muted"))
+        side_effect = " (replaces its tasks one by one)" if restarts else ""
+        sheet.text(
+            (f"run this{on} to fix it{side_effect}; ", "muted"), (ctx.hint("c"), "strong bold"), (" copy", "muted")
+        )
     compact = sheet.lines
     if fault is not None:
         for text in fault.evidence:
@@ -94,12 +99,12 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
         )
         for lookup in row.answers
     ]
-    sheet.grid(("Asked for", "answer", "by", "after"), rows, "lllr")
+    sheet.grid(("Query", "answer", "source", "time"), rows, "lllr")
     inside = names.inside
     if inside is not None:
-        sheet.head("Its resolver")
+        sheet.head("Resolver")
         if inside.servers or "resolv.conf" not in inside.warning:
-            sheet.fact("asks", listing(inside.servers) or "nobody", _resolver_note(inside.servers))
+            sheet.fact("servers", listing(inside.servers) or "none", _resolver_note(inside.servers))
             sheet.fact("search", listing(inside.domains) or "none")
         if inside.warning:
             sheet.verbatim(inside.warning, "warn")
@@ -107,17 +112,20 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
 
 
 def _resolver_note(servers: Sequence[str]) -> Span:
-    return (", docker's own" if "127.0.0.11" in servers else ": not docker's own", "muted")
+    return (", Docker's embedded DNS" if "127.0.0.11" in servers else ": not Docker's embedded DNS", "muted")
 
 
 def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders the targets of a name, and for each node whether it lists and reaches them."""
+    """Renders the tasks behind a service's DNS name.
+
+    For each node, the table shows whether the task is in that node's IPVS table and reachable from that node.
+    """
     sheet, view = Sheet(ctx, cells), names.view
     for entry in balanced:
         all_tasks = {**entry.addresses.tasks, **entry.addresses.changing}
         states = {(node, address): entry.state(view, node, address) for node in entry.nodes for address in all_tasks}
         wide = len(entry.nodes) * _NODE_WIDTH <= cells - _FIXED_WIDTH
-        heads = [view.name(node) for node in entry.nodes] if wide else ["reached from"]
+        heads = [view.name(node) for node in entry.nodes] if wide else ["reachability"]
         where = {address: view.name(node) for address, node in _nodes_by_address(entry, names).items()}
         rows: list[Sequence[Line | str]] = []
         for address, task in sorted(all_tasks.items(), key=lambda item: (len(item[1]), item[1])):
@@ -128,12 +136,13 @@ def targets(balanced: Sequence[BackendSet], names: DnsReport, ctx: RenderContext
                 else [_summary_cell(node_states, [view.name(n) for n in entry.nodes])]
             )
             rows.append((address, task, where.get(address, ""), *state_cells))
-        sheet.grid((f"Behind {entry.what}", "task", "runs on", *heads), rows)
+        sheet.grid((f"Targets of {entry.what}", "task", "runs on", *heads), rows)
     if any(one.nodes for one in balanced):
         lacking = {view.name(node) for (node, _), balancer in view.balancers.items() if not balancer.balances}
-        why = f"answers that node; no IPVS in the kernel of {listing(sorted(lacking))}, so no list to compare"
+        why = f"reachable from that node; no IPVS in the kernel of {listing(sorted(lacking))}, so no table to compare"
         sheet.text(
-            (f"{sym('check')} {why if lacking else 'in the list of that node, and answers it'}", "muted"), hang=2
+            (f"{sym('check')} {why if lacking else 'in the IPVS table of that node and reachable from it'}", "muted"),
+            hang=2,
         )
     return sheet.lines
 
@@ -157,7 +166,7 @@ def _cell(state: str) -> Line:
 
 
 def _summary_cell(states: Sequence[str], nodes: Sequence[str]) -> Line:
-    """Summarises the states of all nodes: ``✓ all 12 nodes``, or the worst state and the nodes that see it."""
+    """Summarises one task's reachability from all nodes: ``✓ all 12 nodes``, or the worst result and its nodes."""
     nodes_by_state = defaultdict[str, list[str]](list)
     for state, node in zip(states, nodes, strict=True):
         nodes_by_state[state].append(node)
@@ -171,19 +180,19 @@ def _summary_cell(states: Sequence[str], nodes: Sequence[str]) -> Line:
 
 
 def sibling_rows(names: DnsReport, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders the DNS answers that the other replicas received."""
+    """Renders whether the service's other replicas get the same DNS answers as the inspected container."""
     sheet, groups = Sheet(ctx, cells), defaultdict[tuple[str, str], list[str]](list)
     for sibling in names.siblings:
-        difference = sibling.problem or (f"other answers for {listing(sibling.differs)}" if sibling.differs else "")
+        difference = sibling.problem or (f"different answers for {listing(sibling.differs)}" if sibling.differs else "")
         groups[names.view.name(sibling.endpoint.node_id), difference].append(sibling.endpoint.name)
     rows = [
         (
             listing(replicas, 4),
             node,
-            line(state_symbol(NameState.WARNING if difference else NameState.OK), f" {difference or 'the same'}"),
+            line(state_symbol(NameState.WARNING if difference else NameState.OK), f" {difference or 'same'}"),
         )
         for (node, difference), replicas in groups.items()
     ]
     if rows:
-        sheet.grid(("The same names elsewhere", "on", "answers"), rows)
+        sheet.grid(("Other replicas", "node", "answers"), rows)
     return sheet.lines

@@ -1,4 +1,4 @@
-"""The detail of a node: state, engine, SSH access, tasks and unreserved resources."""
+"""Detail view of a node: state, engine, SSH access, tasks and unreserved resources."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _TASKS = 12
 
 
 def node_state_line(node: Node, ctx: RenderContext) -> Line:
-    """``● ready``, ``✗ down 6m``: its state as the managers see it, without its availability."""
+    """Formats a node's state as reported by the managers, without its availability: ``● ready``, ``✗ down 6m``."""
     h = node_health(node)
     status = "ready" if h.word in ("drained", "paused") else h.word
     since = f" {age(node.updated, ctx.now)}" if status == "down" and node.updated is not None else ""
@@ -33,7 +33,7 @@ def node_state_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def availability_line(node: Node) -> Line:
-    """``active`` (quiet), ``▽ drain``, ``‖ pause``."""
+    """Formats a node's availability: ``active`` (muted), ``▽ drain``, ``‖ pause``."""
     if node.availability == "active":
         return (("active", "muted"),)
     symbol = sym("drained" if node.availability == "drain" else "paused")
@@ -41,7 +41,7 @@ def availability_line(node: Node) -> Line:
 
 
 def role_line(node: Node) -> Line:
-    """``★ leader``, ``manager``, ``worker`` (quiet)."""
+    """Formats a node's role: ``★ leader``, ``manager``, ``worker`` (muted)."""
     if node.is_leader:
         return line((sym("leader"), "accent"), " leader")
     return ((node.role, "" if node.role == "manager" else "muted"),)
@@ -54,12 +54,12 @@ def running_on(node_id: str, snapshot: Snapshot) -> tuple[Task, ...]:
 
 
 def tasks_known(snapshot: Snapshot) -> bool:
-    """True once all tasks were listed."""
+    """True once the swarm's full task list has been loaded."""
     return Kind.TASK in snapshot.listed
 
 
 def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Describes a node; ``full`` is for the describe page."""
+    """Builds a node's detail view; ``full`` selects the longer version for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     h = node_health(node)
     since = f", for {duration(ctx.now - node.created)}" if node.created is not None and h.word == "ready" else ""
@@ -96,11 +96,11 @@ def _clock(node: Node, ctx: RenderContext) -> Line:
     """Describes the node's clock skew; empty if it is negligible or unknown."""
     clock = ctx.snapshot.clocks.get(node.id)
     skew = format_clock_skew(clock.significant) if clock is not None else ""
-    return line((skew, "warn"), "; its events are corrected by that") if skew else ()
+    return line((skew, "warn"), "; event times are adjusted for this") if skew else ()
 
 
 def _availability_text(node: Node) -> str:
-    return {"active": "active", "drain": "drained: takes no tasks", "pause": "paused: takes no new tasks"}.get(
+    return {"active": "active", "drain": "drained: runs no tasks", "pause": "paused: accepts no new tasks"}.get(
         node.availability, node.availability
     )
 
@@ -125,14 +125,14 @@ def _labels(sheet: Sheet, node: Node) -> None:
         parts = [line((f"{key}=", "muted"), redacted_value(key, value)) for key, value in sorted(node.labels.items())]
         if parts:
             sheet.text(spaced(*parts))
-        sheet.pairs("of engine", node.engine_labels)
+        sheet.pairs("engine", node.engine_labels)
 
 
 def _tasks(sheet: Sheet, node: Node) -> None:
     ctx = sheet.ctx
     related = relations(ctx.snapshot)
     if not tasks_known(ctx.snapshot):
-        sheet.head("Tasks", "not read yet")
+        sheet.head("Tasks", "not loaded yet")
         return
     tasks = running_on(node.id, ctx.snapshot)
     failed = [t for t in related.tasks_on(node.id) if t.failed]
@@ -184,7 +184,7 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     h = node_health(node)
     tasks = running_on(node.id, ctx.snapshot)
     troubled = [t for t in tasks if task_state(t, ctx) not in ("running", "complete")]
-    counts = str(len(tasks)) if tasks_known(ctx.snapshot) else "not read yet"
+    counts = str(len(tasks)) if tasks_known(ctx.snapshot) else "not loaded yet"
     trouble = f"{len(troubled)} not running" if troubled else ""
     labels = listing([f"{k}={redacted_value(k, v)}" for k, v in sorted(node.labels.items())], max_items=5)
     rows = [
@@ -197,6 +197,6 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         one_row("size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}" if node.memory else "", cells=cells),
         one_row("tasks", spaced(counts, (trouble, "warn")), cells=cells),
         one_row("labels", labels or ("none", "muted"), cells=cells),
-        one_row("reached", reached_line(node, ctx), cells=cells),
+        one_row("access", reached_line(node, ctx), cells=cells),
     ]
     return tuple(row for row in rows if row)[:6]

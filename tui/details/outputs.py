@@ -1,4 +1,4 @@
-"""Compares the output of one command from several targets: equal output is grouped, the rest shown side by side."""
+"""Compares the output of one command run in several containers or nodes, grouping identical outputs."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 @dataclass(frozen=True, slots=True)
 class ComparedLine:
-    """One line across all columns; ``None`` where an output lacks it."""
+    """One row of the comparison: the matching line from each output, or ``None`` where an output lacks it."""
 
     texts: tuple[str | None, ...]
 
@@ -35,12 +35,12 @@ class ComparedLine:
 
 
 def group_label(number: int) -> str:
-    """``A``, ``B``, … ``Z``, ``A2``, …"""
+    """Returns the label of an output group: ``A``, ``B``, … ``Z``, ``A2``, …"""
     return NAMES[number % 26] + (str(number // 26 + 1) if number >= 26 else "")
 
 
 def output_lines(result: ExecResult) -> list[str]:
-    """Returns stdout, then stderr, as sanitised lines: the text is untrusted."""
+    """Returns a command's stdout and then its stderr as lines, with control characters made harmless."""
     rows = [clean(text) for text in result.stdout.decode("utf-8", "replace").splitlines()]
     rows += [f"2> {clean(text)}" for text in result.stderr.decode("utf-8", "replace").splitlines()]
     if result.problem:
@@ -49,7 +49,10 @@ def output_lines(result: ExecResult) -> list[str]:
 
 
 def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
-    """Aligns each column with the first as ``diff`` does, so that an extra line does not shift the rest."""
+    """Aligns the lines of several outputs with those of the first output, as ``diff`` does.
+
+    An extra line in one output therefore does not make all later lines differ.
+    """
     if not columns:
         return []
     first = list(columns[0])
@@ -79,14 +82,15 @@ def align_lines(columns: Sequence[Sequence[str]]) -> list[ComparedLine]:
 
 
 def executed_results(results: Sequence[ExecResult]) -> list[ExecResult]:
-    """Returns the results of commands that ran; an unreachable node does not count as different output."""
+    """Drops the results where the command never ran, so that an unreachable node is not counted as a difference."""
     return [result for result in results if result.code is not None or result.stdout or result.stderr]
 
 
 def output_rows(results: Sequence[ExecResult], cells: int, *, differing: bool) -> list[Line]:
-    """Renders the outputs side by side, each compared with ``A``, then a table of the result per target.
+    """Renders the distinct outputs of a command side by side, then a table with each target's exit code.
 
-    ``differing`` hides the lines that all outputs share.
+    Each output is compared with the most common one, labelled ``A``. ``differing`` hides the lines that all outputs
+    share.
     """
     groups = grouped(executed_results(results))
     if not groups:
@@ -106,7 +110,7 @@ def output_rows(results: Sequence[ExecResult], cells: int, *, differing: bool) -
 
 def _head(number: int, group: ResultGroup) -> Line:
     count = len(group.results)
-    return line((f"{group_label(number)}  ", "accent bold"), (plural(count, "answer"), "strong bold"))
+    return line((f"{group_label(number)}  ", "accent bold"), (plural(count, "result"), "strong bold"))
 
 
 def _target_names(group: ResultGroup) -> str:
@@ -155,7 +159,10 @@ def _cell(row: ComparedLine, number: int) -> Line:
 
 
 def _parts(first: str | None, text: str) -> list[tuple[str, bool]]:
-    """Splits a line into common start, different middle and common end; ``True`` marks the difference."""
+    """Splits ``text`` into the prefix shared with ``first``, the differing middle and the shared suffix.
+
+    Returns (part, differs) pairs.
+    """
     if not first:
         return [(text, True)]
     start = 0
@@ -193,7 +200,7 @@ def _table(results: Sequence[ExecResult], groups: Sequence[ResultGroup], cells: 
         exit_ = _exit(result.code)
         node: list[Line | str] = [] if on_nodes else [result.node]
         rows.append([result.name, "" if number is None else group_label(number), exit_, *node, ((note, "muted"),)])
-    heads = ("Nodes", "answer", "exit", "stderr") if on_nodes else ("Replicas", "answer", "exit", "node", "stderr")
+    heads = ("Nodes", "output", "exit", "stderr") if on_nodes else ("Replicas", "output", "exit", "node", "stderr")
     return grid(heads, rows, cells)
 
 

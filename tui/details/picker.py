@@ -18,7 +18,7 @@ from tui.text.span import BLANK, Line, line
 
 
 def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, cells: int) -> list[Line]:
-    """A row for each replica below the headings, with a cursor."""
+    """Renders the column headings and one row per replica, with the cursor row highlighted."""
     rows: list[list[Line | str]] = []
     for replica in choice:
         node = ctx.snapshot.nodes.get(replica.node_id)
@@ -31,22 +31,22 @@ def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, c
                 reached_line(node, ctx) if node is not None else state("ready", "this engine"),
             ]
         )
-    table = grid(("SLOT", "STATE", "NODE", "ADDRESS", "REACHED BY"), rows, cells - 2)
+    table = grid(("SLOT", "STATE", "NODE", "ADDRESS", "ACCESS"), rows, cells - 2)
     out = [line("  ", *(((text, "faint"),) for text, _ in table[0]))]
     for number, row in enumerate(table[1:]):
         selected = number == cursor
-        out.append(line((sym("cursor") if selected else " ", "accent"), " ", tinted(row, cells - 2, selected)))
+        out.append(line((sym("cursor") if selected else " ", "accent"), " ", highlight_row(row, cells - 2, selected)))
     return [*out, BLANK, (("healthy replicas first, then those on this engine", "muted"),)]
 
 
-def tinted(row: Line, cells: int, selected: bool) -> Line:
+def highlight_row(row: Line, cells: int, selected: bool) -> Line:
     """Pads a row to the full width, highlighted if selected."""
     padded = fit(row, cells)
     return tuple((text, f"{style} on_sel".strip()) for text, style in padded) if selected else padded
 
 
 def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:
-    """Returns the health status if there is a health check, otherwise the task's state."""
+    """Formats a replica's health status if it has a health check, otherwise its task's state."""
     if replica.health:
         return state(replica.health)
     related = relations(ctx.snapshot)
@@ -56,7 +56,7 @@ def state_of(replica: ExecTarget, ctx: RenderContext) -> Line:
 
 
 def equivalent_command_rows(replica: ExecTarget, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders the command that opens the same shell manually."""
+    """Renders the ``docker exec`` command, over SSH if needed, that opens a shell in ``replica``."""
     reach = ctx.reach.get(replica.node_id)
     target = reach.link.target if reach is not None and reach.link is not None else None
     container = ctx.snapshot.containers.get(replica.key.id)

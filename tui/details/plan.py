@@ -1,4 +1,4 @@
-"""Renders a plan: summary, warnings, changed values, rescheduled tasks, quorum, facts and the equivalent command."""
+"""Renders the plan of a change for confirmation: summary, warnings, changed values, moved tasks and command."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from backends.change.cli.secrets import redacted_body
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.node.drain import DisplacedTasks, Drain
-from backends.change.node.quorum import QuorumChange, Votes
+from backends.change.node.quorum import ManagerCounts, QuorumChange
 from backends.change.plan import Plan
 from backends.change.plan_summary import ChangedValue, DeployAction, Effect, ServiceChange
 from backends.change.predict.effects import PredictedEffect
@@ -29,7 +29,7 @@ FULL_TABLE_WIDTH = 90
 
 
 def plan_rows(plan: Plan, cells: int) -> list[Line]:
-    """Renders the whole plan, except for the input field and buttons."""
+    """Renders the body of the dialog that confirms a change: what would happen, warnings and the docker command."""
     return [
         BLANK,
         *_summary(plan, cells),
@@ -45,12 +45,12 @@ def plan_rows(plan: Plan, cells: int) -> list[Line]:
         *_warnings(plan.footnotes, cells),
         BLANK,
         *(row for word, text in plan.facts for row in _fact(word, text, cells)),
-        *_fact("equals", plan.redacted_command, cells),
+        *_fact("command", plan.redacted_command, cells),
     ]
 
 
 def _summary(plan: Plan, cells: int) -> list[Line]:
-    """The summary; changed values have rows of their own further down."""
+    """Renders the sentences that summarise a planned change, or the reason why the change is refused."""
     if plan.refusal is not None:
         return hanging_rows((f"{sym('fail')} ", "err"), plan.refusal.message, cells, "strong bold", limit=3)
     # The quorum has a table of its own.
@@ -66,7 +66,7 @@ def _errors(plan: Plan, cells: int) -> list[Line]:
 
 
 def _notes(plan: Plan, cells: int) -> list[Line]:
-    """Renders findings of severity NOTE."""
+    """Renders a plan's informational diagnostics (severity ``NOTE``)."""
     notes = [format_diagnostic(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
     return [((row, "muted"),) for text in notes for row in wrap(text, cells, limit=2)]
 
@@ -80,7 +80,7 @@ def _warnings(texts: Sequence[str], cells: int) -> list[Line]:
 
 
 def section(title: str, right: str, cells: int) -> list[Line]:
-    """Returns a blank row and a section rule: ``── Rescheduled tasks ────── estimate: the scheduler decides ──``."""
+    """Returns a blank row and a section heading line: ``── title ────────── right ──``."""
     left = f"── {title} "
     tail = f" {right} ──" if right and len(left) + len(right) + 6 < cells else ""
     thin = "─" * max(0, cells - line_width(((left, ""),)) - line_width(((tail, ""),)))
@@ -88,7 +88,7 @@ def section(title: str, right: str, cells: int) -> list[Line]:
 
 
 def _quorum(change: QuorumChange, cells: int) -> list[Line]:
-    def row(label: str, votes: Votes) -> tuple[str | Line, ...]:
+    def row(label: str, votes: ManagerCounts) -> tuple[str | Line, ...]:
         marks = sym("ok") * min(votes.managers, 9)
         spare = str(max(0, votes.spare)) if votes.has_quorum else f"{sym('fail')} no quorum"
         tone = "" if votes.has_quorum else "err"
@@ -96,14 +96,14 @@ def _quorum(change: QuorumChange, cells: int) -> list[Line]:
         return (label, count, str(votes.needed), ((spare, tone),))
 
     rows = [row("now", change.before), row("after", change.after)]
-    return [BLANK, *grid(("", "MANAGERS", "NEEDED", "MAY FAIL"), rows, cells, "llll")]
+    return [BLANK, *grid(("", "MANAGERS", "NEEDED", "CAN LOSE"), rows, cells, "llll")]
 
 
-_EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("moves some", "warn")}
+_EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("some move", "warn")}
 
 
 def _changes(values: Sequence[ChangedValue], cells: int) -> list[Line]:
-    """Changed values, before and after, with their effect on tasks."""
+    """Renders a table of the settings that a plan changes: old value, new value and effect on tasks."""
     if not values:
         return []
     rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in values[:MAX_ROWS]]
@@ -116,18 +116,21 @@ _Row = tuple[tuple[str | Line, ...], str]
 
 
 def _value_row(value: ChangedValue, indent: str, remark: Line, cells: int) -> _Row:
-    """Builds the row of a changed value; long values get their own line, trimmed to the part that differs."""
-    what, before, after = value.what, value.before or "none", value.after or "none"
+    """Builds the table row of a changed setting: ``old → new``.
+
+    Long values go on a separate line below the row, trimmed to the part that differs.
+    """
+    setting, before, after = value.label, value.before or "none", value.after or "none"
     member = value.before or value.after
-    if not (value.before and value.after) and member and what.endswith(f" {member}"):  # e.g. a constraint
-        what = what.removesuffix(f" {member}")
-    text = image_change(before, after) if what == "image" and value.before and value.after else f"{before} → {after}"
+    if not (value.before and value.after) and member and setting.endswith(f" {member}"):  # e.g. a constraint
+        setting = setting.removesuffix(f" {member}")
+    text = image_change(before, after) if setting == "image" and value.before and value.after else f"{before} → {after}"
     if len(text) <= cells // 3:
-        return (f"{indent}{what}", text, remark), ""
+        return (f"{indent}{setting}", text, remark), ""
     indent_below = f"{indent}  "
     if len(indent_below + text) > cells:
         text = " → ".join(truncate_at_difference(before, after, (cells - len(indent_below) - 3) // 2))
-    return (f"{indent}{what}", "", remark), f"{indent_below}{text}"
+    return (f"{indent}{setting}", "", remark), f"{indent_below}{text}"
 
 
 def _value_grid(heads: Sequence[str], rows: Sequence[_Row], cells: int) -> list[Line]:
@@ -151,7 +154,7 @@ def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
 
 
 #: Symbol and tone for each planned service outcome.
-_FATES = {
+_ACTION_MARKS = {
     DeployAction.REMOVED: ("-", "err"),
     DeployAction.CHANGED: ("±", "warn"),
     DeployAction.CREATED: ("+", "ok"),
@@ -160,21 +163,21 @@ _FATES = {
 
 
 def _services(services: Sequence[ServiceChange], cells: int) -> list[Line]:
-    """Each service of a stack, with its changed values under it."""
+    """Renders what a stack deploy would do to each service, with the settings that would change."""
     if not services:
         return []
     rows: list[_Row] = []
     for service in services:
-        mark, tone = _FATES[service.action]
+        mark, tone = _ACTION_MARKS[service.action]
         quiet = "muted" if service.action is DeployAction.UNCHANGED else ""
         name = line((f"{mark} ", tone), (service.name, quiet or "strong bold"))
         rows.append(((name, ((service.action, quiet),), ((service.tasks, "warn" if service.stops else "muted"),)), ""))
         for value in service.values[:MAX_ROWS]:
-            lost: Line = ((f"{sym('look')} was changed since", "warn"),) if value.manually_changed else BLANK
+            lost: Line = ((f"{sym('look')} changed since deploy", "warn"),) if value.manually_changed else BLANK
             rows.append(_value_row(value, "    ", lost, cells))
         if len(service.values) > MAX_ROWS:
             rows.append(((((f"    {len(service.values) - MAX_ROWS} more", "muted"),), "", ""), ""))
-    out = section("Services", "what is not shown is not written", cells)
+    out = section("Services", "only these changes are applied", cells)
     return [*out, *_value_grid(("SERVICE", "FROM → TO", "TASKS"), rows, cells)]
 
 
@@ -186,7 +189,7 @@ def _moves(effects: Drain, cells: int) -> list[Line]:
     if not effects.moved:
         return []
     wide = cells >= FULL_TABLE_WIDTH
-    heads = ("SERVICE", "TASKS", *(("MAY RUN ON",) if wide else ()), "LIKELY", "DOWN FOR", "NOTE")
+    heads = ("SERVICE", "TASKS", *(("MAY RUN ON",) if wide else ()), "LIKELY", "DOWNTIME", "NOTE")
     rows: list[tuple[str | Line, ...]] = []
     for moved in effects.moved[:MAX_ROWS]:
         row: list[str | Line] = [((moved.service.name, "strong"),), str(len(moved.tasks))]
@@ -197,7 +200,7 @@ def _moves(effects: Drain, cells: int) -> list[Line]:
             likely = ((f"{sym('fail')} no node", "err"),)
         tone = "warn" if not moved.other_tasks and not moved.stop_only else ""
         rows.append((*row, likely, ((moved.downtime, tone),), _note(moved)))
-    out = section("Moving tasks", "a forecast: the scheduler decides", cells)
+    out = section("Rescheduled tasks", "estimate: the scheduler decides", cells)
     out += grid(heads, rows, cells, "lr" + "l" * (len(heads) - 2), "mr" + "r" * (len(heads) - 2))
     return [*out, *_more(len(effects.moved))]
 
@@ -208,7 +211,7 @@ def _note(moved: DisplacedTasks) -> Line:
     if moved.leaves_data:
         return ((f"{sym('fail')} data stays behind", "err"),)
     if moved.ports:
-        return ((f"port {listing(moved.ports, 2)} moves along", "warn"),)
+        return ((f"port {listing(moved.ports, 2)} moves too", "warn"),)
     return (
         ((f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} keep running", "muted"),)
         if moved.other_tasks
@@ -230,7 +233,10 @@ def _fact(label: str, text: str, cells: int) -> list[Line]:
 
 
 def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
-    """Lists the requests already made and those to be sent, with JSON bodies redacted."""
+    """Lists the Docker API requests of a plan: the GETs already made, then the changes that would be sent.
+
+    Secrets in JSON bodies are redacted.
+    """
     reads = [step for step in steps if step.reads]
     writes = [step for step in steps if not step.reads]
     out: list[Line] = []

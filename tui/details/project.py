@@ -1,4 +1,4 @@
-"""The detail of a compose project: its file, services and containers."""
+"""Detail view of a Compose project: its file, services and containers."""
 
 from __future__ import annotations
 
@@ -19,17 +19,17 @@ def project_state_counts(project: Project, ctx: RenderContext) -> Mapping[str, i
 
 
 def project_state_line(project: Project, ctx: RenderContext) -> Line:
-    """``✗ 1 failed  ● 2 running``."""
+    """Formats the project's container counts by state: ``✗ 1 failed  ● 2 running``."""
     return tally(project_state_counts(project, ctx))
 
 
 def project_detail(project: Project, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Describes a Compose project; ``full`` is for the describe page."""
+    """Builds a Compose project's detail view; ``full`` selects the longer version for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", project_state_line(project, ctx))
     sheet.fact("containers", f"{project.running} of {len(project.containers)} running")
     sheet.fact("services", listing(project.services, max_items=99 if full else 6))
-    sheet.fact("file", project.files.replace(",", ", ") or ("not known", "muted"))
+    sheet.fact("file", project.files.replace(",", ", ") or ("unknown", "muted"))
     compact = sheet.lines
     rows = [
         (

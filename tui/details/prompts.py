@@ -1,10 +1,11 @@
-"""Live previews for a value being typed: capacity for more tasks, tasks that would stop, images to choose from."""
+"""Live previews in the scale and image dialogs: capacity for more tasks, tasks that would stop, image tags."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from backends.change.predict.tasks import scaled_down
 from backends.model import Image, Mode, Service, Snapshot
 from backends.rollouts.rollout import policy
 from backends.state.evaluation import listed_tasks
@@ -24,19 +25,19 @@ _ROWS = 2
 
 
 def labelled(label: str, *value: str | Span | Line) -> Line:
-    """Returns ``capacity  6 nodes``."""
+    """Returns a row with a label and its value, such as ``capacity  6 nodes``."""
     return line((f"{label:<{LABEL}}", "muted"), *value)
 
 
 def effect(current: int, desired: int) -> str:
-    """``+2 tasks; nothing restarts``."""
+    """Describes the effect of scaling: ``+2 tasks; nothing restarts``."""
     if desired > current:
         return f"+{plural(desired - current, 'task')}; nothing restarts"
     return f"−{plural(current - desired, 'task')}" if desired < current else ""
 
 
 def scale_rows(service: Service, desired: int, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders the rows below the replica count: capacity for more tasks, or the tasks that may stop."""
+    """Renders the preview in the scale dialog: the nodes' capacity for more tasks, or the tasks that may stop."""
     current = service.replicas or 0
     if desired < current:
         rows = wrap(_stopping(service, desired, ctx.snapshot), max(20, cells - LABEL), limit=_ROWS)
@@ -55,33 +56,40 @@ def _stopping(service: Service, desired: int, snapshot: Snapshot) -> str:
         return "no running task"
     if not desired:
         return f"{'the only task' if count == 1 else f'all {count} tasks'}{where}"
-    return f"{count} of the {len(tasks)} tasks{where}; the swarm chooses which"
+    removed = scaled_down(service, desired, snapshot)
+    if not removed:
+        return f"{count} of the {len(tasks)} tasks{where}; the swarm chooses which"
+    task_name = relations(snapshot).task_name
+    names = [task_name(task) + (f" on {snapshot.node_name(task.node_id)}" if task.node_id else "") for task in removed]
+    return listing(names, max_items=3)
 
 
 def _capacity_rows(service: Service, more: int, snapshot: Snapshot, cells: int) -> list[Line]:
     fits = capacity(service, snapshot)
     if not fits.nodes:
-        warning = f"no node has room for one more: {fits.why}" if fits.of else "no nodes known"
+        warning = f"no node has capacity for another task: {fits.why}" if fits.node_count else "no nodes known"
         return _warning_rows(warning, cells)
-    nodes = plural(len(fits.nodes), "node") + (f" of {fits.of}" if len(fits.nodes) < fits.of else "")
+    nodes = plural(len(fits.nodes), "node") + (f" of {fits.node_count}" if len(fits.nodes) < fits.node_count else "")
     parts: list[Line] = [line(nodes)]
     parts += [_limit(limit, more) for limit in fits.limits]
     out: list[Span] = []
     for part in parts:
         out += [*([("   ", "")] if out else []), *part]
-    rows = [cut_line(labelled("room", tuple(out)), cells)]
+    rows = [cut_line(labelled("capacity", tuple(out)), cells)]
     limit, left = fits.tightest, fits.more
     if left is not None and limit is not None and more > left:
-        rows += _warning_rows(f"room for {left} only ({limit.what}: {limit.text}); the rest stays pending", cells)
+        rows += _warning_rows(
+            f"capacity for only {left} ({limit.name}: {limit.text}); the rest will stay pending", cells
+        )
     return rows
 
 
 def _limit(limit: Limit, more: int) -> Line:
     if limit.more is None and not limit.text:
-        return line((f"{limit.what} ", "muted"), (sym("unknown"), "muted"))
+        return line((f"{limit.name} ", "muted"), (sym("unknown"), "muted"))
     enough = limit.more is None or limit.more >= more
     sign: Span = (sym("check"), "ok") if enough else (sym("look"), "warn")
-    return line((f"{limit.what} ", "muted"), sign, (f" {limit.text}", "" if enough else "warn"))
+    return line((f"{limit.name} ", "muted"), sign, (f" {limit.text}", "" if enough else "warn"))
 
 
 def _warning_rows(text: str, cells: int) -> list[Line]:
@@ -91,16 +99,16 @@ def _warning_rows(text: str, cells: int) -> list[Line]:
 
 @dataclass(frozen=True, slots=True)
 class Tag:
-    """A suggested image."""
+    """An image suggested in the dialog that changes a service's image."""
 
     reference: str
     shown: str
-    """The reference, without the repository if that is unchanged."""
+    """The image reference to display. The repository is omitted if it matches the current image's."""
     description: str
 
 
 def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderContext) -> list[Tag]:
-    """Images to choose from: the previous one first, then those on connected nodes."""
+    """Returns image suggestions: the service's previous image first, then the images on connected nodes."""
     current = short_image(service.image)
     repository = current.rpartition(":")[0] if ":" in current.rpartition("/")[2] else current
     before = short_image(service.previous_image)
@@ -112,7 +120,7 @@ def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderConte
                 images_by_tag.setdefault(tag, []).append(image)
     suggestions: dict[str, str] = {}
     if before and before != current and (typed == current or before.startswith(typed)):
-        suggestions[before] = "before this one" + (
+        suggestions[before] = "previous image" + (
             f", {_availability(images_by_tag[before], ctx)}" if before in images_by_tag else ""
         )
     suggestions |= {
@@ -122,16 +130,16 @@ def tags(service: Service, typed: str, images: Iterable[Image], ctx: RenderConte
 
 
 def _availability(images: Sequence[Image], ctx: RenderContext) -> str:
-    """Returns ``created 3 h ago, on this node``."""
+    """Returns an image's age and location, e.g. ``created 3 h ago, on this node``."""
     snapshot = ctx.snapshot
     created = ago(max((i.created for i in images if i.created is not None), default=None), ctx.now)
     nodes = {image.node_id for image in images}
     where = "on this node" if nodes <= {"", snapshot.node_id} else f"on {plural(len(nodes), 'node')}"
-    return ", ".join(part for part in (f"made {created}" if created else "", where) if part)
+    return ", ".join(part for part in (f"created {created}" if created else "", where) if part)
 
 
 def rollout_estimate(service: Service) -> str:
-    """``3 tasks restart, 1 at a time, ~ 41 s``."""
+    """Estimates what updating a service involves: ``3 tasks restart, 1 at a time, ~ 41 s``."""
     count = service.replicas if service.replicas is not None else service.running
     if not count:
         return "no tasks: nothing restarts"
@@ -147,13 +155,16 @@ def rollout_estimate(service: Service) -> str:
 
 
 def failure_policy_text(service: Service, key: str) -> str:
-    """``pauses after the first failure; ^l rolls back``."""
+    """Describes what Swarm does if an update fails: ``pauses after the first failure; ^l rolls back``.
+
+    ``key`` is the keyboard shortcut for a rollback.
+    """
     if service.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB):
         return "a job is not rolled back"
     config = policy(service)
     if config.failure_action == "continue":
         return f"continues when tasks fail; {key} rolls back"
-    what = "rolls back" if config.failure_action == "rollback" else "pauses"
+    action = "rolls back" if config.failure_action == "rollback" else "pauses"
     ratio = config.max_failure_ratio
     when = f"once more than {ratio:.0%} fail" if ratio else "after the first failure"
-    return f"{what} {when}; {key} rolls back" if what == "pauses" else f"{what} {when}"
+    return f"{action} {when}; {key} rolls back" if action == "pauses" else f"{action} {when}"

@@ -1,4 +1,4 @@
-"""Renders an object's full engine JSON as YAML or JSON, with faint annotations after values.
+"""Renders a Docker object's inspect JSON as YAML or JSON, with faint annotations such as the name for an ID.
 
 Annotations are not part of the document, so they are neither copied nor searched.
 """
@@ -31,7 +31,7 @@ _ID = re.compile(r"^[a-z0-9]{25}$|^[0-9a-f]{64}$")
 
 @dataclass(frozen=True, slots=True)
 class RawDocument:
-    """A document's plain text, for search and copy, and its annotated lines."""
+    """An object's inspect output: plain text for search and copy, and styled lines for display."""
 
     text: str
     lines: tuple[Line, ...]
@@ -103,7 +103,7 @@ def _row(text: str, names: dict[str, str], now: float) -> Line:
 
 
 def as_yaml(document: Json) -> str:
-    """The document as YAML, in the engine's order."""
+    """Serialises the document as YAML, preserving the engine's key order."""
     import yaml  # 25 ms: only when somebody asks for it
 
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
@@ -114,12 +114,11 @@ def as_yaml(document: Json) -> str:
 
 
 def as_json(document: Json) -> str:
-    """The document as JSON, indented by two."""
     return json.dumps(document, indent=2, ensure_ascii=False)
 
 
 def render(document: Json, snapshot: Snapshot, now: float, *, form: str = "yaml") -> RawDocument:
-    """Renders the document as ``yaml`` or ``json``. Lines are not wrapped; the view scrolls."""
+    """Renders inspect output as ``yaml`` or ``json``, annotating IDs, times and sizes. Lines are not wrapped."""
     text = as_yaml(document) if form == "yaml" else as_json(document)
     names = _names(snapshot)
     return RawDocument(text, tuple(_row(row, names, now) for row in text.rstrip("\n").split("\n")))

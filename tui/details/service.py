@@ -1,4 +1,4 @@
-"""The detail of a service: state, replicas, networks, ports, last update, errors and settings."""
+"""Detail view of a service: state, replicas, networks, ports, last update, errors and settings."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from backends.state.evaluation import listed_tasks, services_health
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth, SlotHealth, service_health
-from backends.state.wording import image_change, listing, short_image
+from backends.state.wording import count_of, image_change, listing, short_image
 from tui.details.errors import error_block, last_log_block
 from tui.details.load import load_row, replicas_block
 from tui.details.sheet import Sheet, abbreviate_addresses, host, labelled, one_row, spaced
@@ -38,7 +38,7 @@ _REPLICAS = 12
 
 
 def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Describes a service; ``full`` is for the describe page."""
+    """Builds a service's detail view; ``full`` selects the longer version for the describe page."""
     h = services_health(ctx.snapshot, ctx.now).get(service.id)
     h = h or service_health(service, None, ctx.snapshot.nodes, ctx.now)
     sheet = Sheet(ctx, cells, full=full)
@@ -60,8 +60,8 @@ def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bo
 
 
 def service_state_line(service: Service, h: ServiceHealth) -> Line:
-    """``● healthy, 3 of 3 replicas, 3 nodes``."""
-    summary = h.reason or f"{h.running} of {h.wanted} {replica_noun(service)}"
+    """Formats a service's state: ``● healthy, 3 of 3 replicas, 3 nodes``."""
+    summary = h.reason or count_of(h.running, h.wanted, replica_noun(service))
     nodes = {s.node_id for s in h.slots if s.word == "running" and s.node_id}
     if h.word == "healthy" and nodes:
         summary += f", {plural(len(nodes), 'node')}"
@@ -80,7 +80,7 @@ def _summary(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     endpoint = labelled("endpoint", service.endpoint_mode) if not service.is_job else ""
     sheet.fact("mode", spaced(mode(service), endpoint, labelled("stack", stack)))
     created = line(ago(service.created, now) or "unknown")
-    changed = labelled("changed", ago(service.updated, now)) if service.updated and service.version else ()
+    changed = labelled("updated", ago(service.updated, now)) if service.updated and service.version else ()
     sheet.fact("created", spaced(created, changed))
     if sheet.full:
         sheet.fact("id", service.id)
@@ -118,11 +118,11 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
 
 
 def _loading() -> Line:
-    return ((f"{sym('changing')} loading its tasks", "chg"),)
+    return ((f"{sym('changing')} loading tasks", "chg"),)
 
 
 def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealth]:
-    """Sorts by slot, or by node name for a global service."""
+    """Sorts a service's replicas by slot number, or by node name for a global service."""
 
     def sort_key(slot: SlotHealth) -> tuple[int, str, str]:
         node = snapshot.nodes.get(slot.node_id) if not slot.slot else None
@@ -150,11 +150,11 @@ def _networks(sheet: Sheet, service: Service) -> None:
         for n in sorted(networks, key=lambda n: (n.ingress, n.name))
     ]
     missing = [n.target for n in service.networks if related.network(n.target) is None]
-    rows += [(line(target), (("unknown here", "warn"),), ()) for target in missing]
+    rows += [(line(target), (("not found", "warn"),), ()) for target in missing]
     if not rows:
         sheet.head("Networks", "none")
         return
-    sheet.grid(("Networks", "subnet", "virtual address"), rows, cuts="m")
+    sheet.grid(("Networks", "subnet", "virtual IP"), rows, cuts="m")
     aliases = sorted({a for n in service.networks for a in n.aliases if a != service.name})
     if aliases:
         sheet.text(("aliases  ", "muted"), ", ".join(aliases), hang=2)
@@ -164,9 +164,9 @@ def _networks(sheet: Sheet, service: Service) -> None:
         groups.setdefault(listing([n.name for n in other.networks]), []).append(other.service.name)
     for over, names in groups.items():
         shown = listing(names, max_items=len(names) if sheet.full else 5)
-        sheet.text(("with  ", "muted"), shown, (f" on {over}", "muted"), hang=6)
+        sheet.text(("reaches  ", "muted"), shown, (f" on {over}", "muted"), hang=9)
     if not reach and any(not n.ingress for n in networks):
-        sheet.text(("with  ", "muted"), ("no other service", "muted"))
+        sheet.text(("reaches  ", "muted"), ("no other service", "muted"))
 
 
 def _ports(sheet: Sheet, service: Service) -> None:
@@ -214,7 +214,7 @@ def _update(sheet: Sheet, service: Service) -> None:
     if update_policy:
         sheet.text((update_policy, "muted"), hang=2)
     if changed:
-        sheet.text(("to undo it  ", "muted"), command_line("docker service rollback", service.name), hang=2)
+        sheet.text(("to undo  ", "muted"), command_line("docker service rollback", service.name), hang=2)
 
 
 def _errors(sheet: Sheet, service: Service) -> None:
@@ -238,8 +238,8 @@ def _settings(sheet: Sheet, service: Service) -> None:
     if s.command or s.args:
         sheet.fact("command", join(redacted_arguments((*s.command, *s.args))))
     sheet.fact("user", spaced(s.user, labelled("in", s.workdir) if s.workdir else ""))
-    sheet.fact("host name", s.hostname)
-    sheet.fact("special", ", ".join(word for word, on in (("read only root", s.read_only), ("init", s.init)) if on))
+    sheet.fact("hostname", s.hostname)
+    sheet.fact("options", ", ".join(word for word, on in (("read-only root", s.read_only), ("init", s.init)) if on))
     sheet.fact("caps", capabilities(s))
     for name, path in s.configs:
         sheet.fact("config", name, (f" {sym('to')} {path}" if path else "", "muted"))
@@ -250,7 +250,7 @@ def _settings(sheet: Sheet, service: Service) -> None:
     sheet.environment(s.env)
     sheet.fact("health", format_healthcheck(s.healthcheck))
     sheet.fact("restart", format_restart_policy(s.restart, s.is_job))
-    sheet.fact("logs", s.log_driver or "default of each engine")
+    sheet.fact("logs", s.log_driver or "engine default")
     for label, text in (
         ("updates", format_update_config(s.update_config)),
         ("rollbacks", format_update_config(s.rollback_config)),
@@ -258,11 +258,13 @@ def _settings(sheet: Sheet, service: Service) -> None:
         sheet.fact(label, text if sheet.full else "")
     if sheet.full:
         sheet.pairs("labels", s.labels)
-        sheet.pairs("in tasks", s.container_labels)
+        if s.container_labels:
+            sheet.head("Container labels")
+            sheet.pairs("", s.container_labels)
 
 
 def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """Six rows for 80x24, an error first."""
+    """Summarises the service in six rows for 80x24 terminals, starting with any error."""
     related = relations(ctx.snapshot)
     rows: list[Line] = []
     if h.severity in ("err", "warn", "chg") and (h.error or h.reason):

@@ -1,4 +1,4 @@
-"""Builds descriptions from labelled facts, titled sections and small grids, wrapped to a width in cells."""
+"""Layout helpers for detail panes: labelled values, titled sections and small tables, wrapped to a width."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ _MIN_COLUMN_WIDTH = 5
 
 
 class Sheet:
-    """Collects the rows of one description; sections are separated by a blank row."""
+    """Builder for the text of a detail pane or describe page: labelled values, titled sections and tables."""
 
     def __init__(self, ctx: RenderContext, cells: int, *, full: bool = False, label: int = LABEL) -> None:
-        """``full`` is for the describe page, where nothing is abbreviated.
+        """Creates an empty sheet, ``cells`` columns wide.
 
-        ``label`` is the width of the label column.
+        ``full`` is for the describe page, where nothing is abbreviated. ``label`` is the width of the label column.
         """
         self.ctx = ctx
         self.cells = max(cells, 20)
@@ -40,7 +40,7 @@ class Sheet:
         return tuple(self.rows)
 
     def fact(self, label: str, *value: str | Span | Line) -> None:
-        """Adds ``label      value``, wrapped in the value column. An empty value is skipped."""
+        """Adds a row with a label and a value, wrapping the value within its column. Skips an empty value."""
         row = line(*value)
         if not line_width(row):
             return
@@ -50,7 +50,7 @@ class Sheet:
             self.rows.append((*fit(((head, "muted"),), self.label - 1), (" ", ""), *part))
 
     def head(self, title: str, right: str | Line = "") -> None:
-        """Starts a section. ``right`` is right-aligned, and muted if it is a plain string."""
+        """Starts a section with a heading. ``right`` is a right-aligned note on the heading's row."""
         self.gap()
         tail: Line = ((right, "muted"),) if isinstance(right, str) else right
         room = self.cells - line_width(tail) - (2 if line_width(tail) else 0)
@@ -70,24 +70,24 @@ class Sheet:
             self.rows.append((*pad, *part))
 
     def verbatim(self, text: str, style: str = "", indent: int = 0) -> None:
-        """Adds text from the engine in full, preserving its line breaks."""
+        """Adds text such as an error message or log line in full, wrapped but with its own line breaks preserved."""
         pad: Line = ((" " * indent, ""),) if indent else ()
         self.rows += [(*pad, (row, style)) for row in wrap(text, max(self.cells - indent, 8))]
 
     def grid(
         self, heads: Sequence[str], rows: Iterable[Sequence[Line | str]], aligns: str = "", cuts: str = ""
     ) -> None:
-        """Adds a section laid out in columns; the first heading is its title."""
+        """Adds a table as a new section, titled by the first heading. See the ``grid`` function for the arguments."""
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
     def more(self, count: int) -> None:
-        """Adds ``12 more`` if rows were omitted from a list."""
+        """Adds a row such as ``12 more`` below a shortened list; does nothing unless ``count`` is positive."""
         if count > 0:
             self.text((f"{count} more", "muted"))
 
     def environment(self, env: Sequence[str]) -> None:
-        """Environment variables: all with their values on the describe page, else some names."""
+        """Adds environment variables: all names and values on the describe page, otherwise only the first few names."""
         if not self.full:
             self.fact("env", listing([pair.partition("=")[0] for pair in env], max_items=6) if env else "")
             return
@@ -96,7 +96,10 @@ class Sheet:
             self.fact("env" if index == 0 else "", (name + equals, "muted"), redacted_value(name, value))
 
     def pairs(self, label: str, values: Mapping[str, str]) -> None:
-        """Adds labels or options, one per row; without ``label`` they start at the margin."""
+        """Adds ``key=value`` rows, such as Docker labels or driver options, with secrets redacted.
+
+        ``label`` is shown to their left; if it is empty, the rows are not indented.
+        """
         for index, (key, value) in enumerate(sorted(values.items())):
             value = redacted_value(key, value)
             if label:
@@ -113,19 +116,24 @@ class Sheet:
             traffic_summary(self, sample, key)
 
     def command(self, command: str) -> None:
-        """Adds the equivalent command, which ends every description."""
+        """Adds the "Equivalent command" section, which shows a docker command at the end of the pane."""
         if not command:
             return
         self._command_head()
         self.rows += command_lines(command, self.cells)
 
     def _command_head(self) -> None:
-        """On the describe page ``c`` copies the page instead."""
-        key = ((self.ctx.hint("c"), "strong bold"), (" copies", "muted"))
+        """Adds the heading of the command section. The describe page has no copy hint, because ``c`` copies the whole
+        page there.
+        """
+        key = ((self.ctx.hint("c"), "strong bold"), (" copy", "muted"))
         self.head("Equivalent command", () if self.full else key)
 
     def creation_command(self, key: Key, start: str) -> str:
-        """Adds and returns the command that recreates an object. Only ``start`` is shown until it has loaded."""
+        """Adds and returns the docker command that would recreate the object ``key``.
+
+        Until that command has been built, only ``start`` is shown, such as ``docker run``, and the result is empty.
+        """
         command, note = self.ctx.commands.get(key, ("", ""))
         hint = self.ctx.hint
         self._command_head()
@@ -133,18 +141,19 @@ class Sheet:
         if note:
             self.text((note, "warn"))
         if command:
-            self.text((hint("^y"), "strong bold"), (" copies it with its secrets", "muted"))
+            self.text((hint("^y"), "strong bold"), (" copy including secrets", "muted"))
         elif not self.full:
-            self.text((hint("d"), "strong bold"), (" shows all of it", "muted"))
+            self.text((hint("d"), "strong bold"), (" show full command", "muted"))
         return command
 
 
 def grid(
     heads: Sequence[str], rows: Iterable[Sequence[Line | str]], cells: int, aligns: str = "", cuts: str = ""
 ) -> list[Line]:
-    """Lays out columns two cells apart within ``cells``; the first heading is bold, the others faint.
+    """Renders a table within ``cells`` columns. If it does not fit, the widest column shrinks first.
 
-    If the columns do not fit, the widest shrinks first. A right-aligned last column is pushed to the edge.
+    ``aligns`` has a letter per column: ``l`` or ``r``. So does ``cuts``, for where long text is truncated: ``l``, ``m``
+    (middle) or ``r``. A right-aligned last column is pushed to the edge.
     """
     body = [[((cell, ""),) if isinstance(cell, str) else cell for cell in row] for row in rows]
     title: list[Line] = [((head, "strong bold" if index == 0 else "faint"),) for index, head in enumerate(heads)]
@@ -178,7 +187,7 @@ def _at(marks: str, index: int, default: str) -> str:
 
 
 def spaced(*parts: str | Span | Line, gap: int = 3) -> Line:
-    """Parts of a row ``gap`` apart; empty ones are left out."""
+    """Joins the non-empty parts, ``gap`` cells apart."""
     out: list[Span] = []
     for part in parts:
         row = line(part)
@@ -197,28 +206,28 @@ def hanging_rows(mark: Span, text: str, cells: int, style: str = "", *, limit: i
 
 
 def labelled(label: str, value: str | Line) -> Line:
-    """Returns a muted label and its value: ``endpoint vip``."""
+    """Formats a muted label followed by a space and ``value``."""
     return line((f"{label} ", "muted"), value)
 
 
 def tally(counts: Mapping[str, int]) -> Line:
-    """``✗ 1 failing  ● 3 healthy``: objects by their state, the worst first."""
+    """Formats counts by state, worst first: ``✗ 1 failing  ● 3 healthy``."""
     ordered = sorted(counts.items(), key=lambda item: (rank(item[0]), item[0]))
     return spaced(*(health_state(word, f"{count} {word}") for word, count in ordered), gap=2)
 
 
 def one_row(label: str, *value: str | Span | Line, cells: int, width: int = 10) -> Line:
-    """Returns a fact for a compact detail: one row, truncated at the end."""
+    """Formats a label and a value as a single row for the compact detail pane, truncated to ``cells`` columns."""
     return cut_line((*fit(((label, "muted"),), max(width, len(label) + 1)), *line(*value)), cells)
 
 
 def host(address: str) -> str:
-    """``10.0.9.5/24`` without its prefix length."""
+    """Strips the prefix length from an address such as ``10.0.9.5/24``."""
     return address.partition("/")[0]
 
 
 def abbreviate_addresses(addresses: Sequence[str]) -> list[str]:
-    """Shortens each address that differs from the previous one only in its last part: ``10.0.9.5``, ``.6``."""
+    """Shortens an IP address to its last part if the rest equals the previous address: ``10.0.9.5``, ``.6``."""
     out: list[str] = []
     before = ""
     for address in (host(a) for a in addresses):
@@ -229,7 +238,7 @@ def abbreviate_addresses(addresses: Sequence[str]) -> list[str]:
 
 
 def last_octet(address: str) -> str:
-    """``.5`` of an IPv4 address, what follows the last colon (``:5``) of an IPv6 one."""
+    """Returns the last part of an address with its separator: ``.5`` for IPv4, ``:5`` for IPv6."""
     plain = host(address)
     sign = ":" if ":" in plain else "."
     return sign + plain.rpartition(sign)[2] if plain else ""

@@ -21,7 +21,10 @@ from tui.text.span import Line, line
 
 
 def format_update_config(config: RolloutConfig | None) -> str:
-    """Returns ``1 at a time, 10 s apart, pause on failure``; empty if the spec uses the defaults."""
+    """Formats a service's update or rollback config: ``1 at a time, 10 s apart, pause on failure``.
+
+    Returns an empty string if the service has none.
+    """
     if config is None:
         return ""
     parts = ["all at once" if not config.parallelism else f"{config.parallelism} at a time"]
@@ -35,10 +38,10 @@ def format_update_config(config: RolloutConfig | None) -> str:
 
 
 def format_restart_policy(policy: RestartPolicy, job: bool = False) -> str:
-    """Returns ``on any exit, after 5 s, no limit``."""
+    """Formats a restart policy, e.g. ``on any exit, after 5 s, no limit``."""
     if policy.condition == "none":
         return "never"
-    when = "on failure" if policy.condition == "on-failure" or job else "whenever it ends"
+    when = "on failure" if policy.condition == "on-failure" or job else "on any exit"
     limit = f"at most {policy.max_attempts} times" if policy.max_attempts else "no limit"
     if policy.max_attempts and policy.window:
         limit += f" in {duration(policy.window)}"
@@ -46,29 +49,29 @@ def format_restart_policy(policy: RestartPolicy, job: bool = False) -> str:
 
 
 def mode(service: Service) -> str:
-    """``replicated``, ``global``, ``replicated job``."""
+    """Formats a service's mode, such as ``replicated``, ``global`` or ``replicated job``."""
     return service.mode.value.replace("-", " ")
 
 
 def limits(resources: Resources) -> Line:
-    """Returns ``0.50 cpu, 256 MiB   reserved 128 MiB``; empty if nothing is set."""
+    """Formats resource limits and reservations: ``0.50 cpu, 256 MiB   reserved 128 MiB``; empty if none are set."""
     limit = format_resources(resources.limit_cpu, resources.limit_memory)
     if resources.limit_pids:
         limit = ", ".join(filter(None, (limit, f"{resources.limit_pids} processes")))
     reserve = format_resources(resources.reserve_cpu, resources.reserve_memory)
     out: Line = ((limit, ""),) if limit else ()
     if reserve:
-        out = line(out, "   " if limit else "none   ", ("reserves ", "muted"), reserve)
+        out = line(out, "   " if limit else "none   ", ("reserved ", "muted"), reserve)
     return out
 
 
 def format_resources(cpus: int, memory: int) -> str:
-    """``0.50 cpu, 256 MiB``; empty without any."""
+    """Formats nano-CPUs and bytes of memory as ``0.50 cpu, 256 MiB``; empty if both are zero."""
     return ", ".join(filter(None, (cpu(cpus) if cpus else "", size(memory) if memory else "")))
 
 
 def mount_line(mount: MountSpec | ContainerMount) -> Line:
-    """Returns ``volume loki-data → /loki   read-only``."""
+    """Formats a mount, e.g. ``volume loki-data → /loki read-only``."""
     if isinstance(mount, MountSpec):
         source, target = mount.source, mount.target
     else:
@@ -79,22 +82,22 @@ def mount_line(mount: MountSpec | ContainerMount) -> Line:
         parts.append((f" {shown}", ""))
     parts += [(f" {sym('to')} ", "muted"), (target, "")]
     if mount.read_only:
-        parts.append(("   read only", "muted"))
+        parts.append(("   read-only", "muted"))
     return tuple(parts)
 
 
 def capabilities(owner: ContainerDetail | Service) -> str:
-    """``+NET_ADMIN -ALL``."""
+    """Formats added and dropped capabilities: ``+NET_ADMIN -ALL``."""
     signed = [("+", name) for name in owner.cap_add] + [("-", name) for name in owner.cap_drop]
     return " ".join(sign + name.removeprefix("CAP_") for sign, name in signed)
 
 
 def format_healthcheck(healthcheck: Healthcheck | None) -> Line:
-    """Returns ``curl -f http://localhost   every 30 s``, or a note if the service defines no health check."""
+    """Formats a service's health check, such as ``curl -f http://localhost   every 30 s``, or notes its absence."""
     if healthcheck is None or not healthcheck.test:
-        return line(("the image's, if it has one", "muted"))
+        return line(("from the image, if any", "muted"))
     if healthcheck.test[0] == "NONE":
-        return line("switched off")
+        return line("disabled")
     parts = [
         f"every {duration(healthcheck.interval)}" if healthcheck.interval else "",
         f"timeout {duration(healthcheck.timeout)}" if healthcheck.timeout else "",
@@ -106,12 +109,12 @@ def format_healthcheck(healthcheck: Healthcheck | None) -> Line:
 
 
 def port_line(port: PublishedPort) -> Line:
-    """``8001 → 80/tcp    ingress, on every node``."""
+    """Formats a published port: ``8001 → 80/tcp  ingress, on every node``."""
     where = "ingress, on every node" if port.mode == "ingress" else "host, on the nodes that run a task"
     shown = (str(port.published), "strong bold") if port.published else ("a free port", "muted")
     return line(shown, (f" {sym('to')} ", "muted"), f"{port.target}/{port.protocol}", (f"    {where}", "muted"))
 
 
 def replica_noun(service: Service) -> str:
-    """``replicas``, or ``tasks`` of a global service or job."""
+    """Returns ``tasks`` for a global service or a job, otherwise ``replicas``."""
     return "replicas" if service.mode is Mode.REPLICATED else "tasks"

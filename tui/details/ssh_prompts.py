@@ -21,7 +21,7 @@ from tui.text.span import BLANK, Line, line
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question
-    from backends.ssh.report import Reach
+    from backends.ssh.report import NodeAccessStatus
 
 #: Width of the label column in a dialog, in cells.
 LABEL = 13
@@ -37,28 +37,28 @@ _FILES = {
 
 
 def compare_command(algorithm: str) -> str:
-    """Command that prints the fingerprint of a host's key on its own console."""
+    """Returns the command to run on a host's console to print its host key fingerprint."""
     name = _FILES.get(algorithm, "ssh_host_ecdsa_key.pub" if "ecdsa" in algorithm else "")
     return command_line("ssh-keygen -lf", f"/etc/ssh/{name}") if name else "ssh-keygen -lf /etc/ssh/ssh_host_*_key.pub"
 
 
 def waiting_nodes(question: Question, ctx: RenderContext) -> list[Node]:
-    """Returns the nodes that are waiting on this prompt, sorted by name."""
+    """Returns the nodes whose SSH login is waiting for the answer to ``question``, sorted by name."""
     nodes = ctx.snapshot.nodes
     waiting = [nodes[i] for i, reach in ctx.reach.items() if i in nodes and question_of(reach, ctx) == question]
     return sorted(waiting, key=lambda node: node.name)
 
 
 def question_title(question: Question, ctx: RenderContext) -> str:
-    """Returns a title such as ``Passphrase for ~/.ssh/id_deploy`` or ``Unknown host key for db-old``."""
+    """Returns an SSH prompt's dialog title, such as ``Passphrase for ~/.ssh/id_deploy``."""
     match question.kind:
         case "passphrase":
-            return f"Passphrase of {short_path(question.what)}"
+            return f"Passphrase for {short_path(question.what)}"
         case "password":
-            return f"Password of {question.what}"
+            return f"Password for {question.what}"
         case "host key":
-            return f"Unknown host key of {host_label(question.what.partition(' ')[0], ctx)}"
-    return f"{question.wanted_by} asks"
+            return f"Unknown host key for {host_label(question.what.partition(' ')[0], ctx)}"
+    return f"Prompt from {question.wanted_by}"
 
 
 def secret_rows(
@@ -69,7 +69,7 @@ def secret_rows(
     sheet.gap()
     nodes = waiting_nodes(question, ctx)
     sheet.rows.append(BLANK)
-    sheet.fact("machine", question.wanted_by, (f" through {question.via}" if question.via else "", "muted"))
+    sheet.fact("host", question.wanted_by, (f" via {question.via}" if question.via else "", "muted"))
     sheet.fact("needed by", listing([node.name for node in nodes], max_items=6))
     if question.kind == "passphrase":
         sheet.fact("key file", short_path(question.what))
@@ -94,15 +94,15 @@ def secret_rows(
     if question.kind == "prompt":
         sheet.text(("Sent once, then forgotten: never stored, never logged.", "muted"))
     else:
-        what = "key" if question.kind == "passphrase" else "login"
+        scope = "key" if question.kind == "passphrase" else "login"
         sheet.text(
-            (f"Kept in memory until you quit, for this {what} only: never stored, logged or passed on.", "muted")
+            (f"Kept in memory until you quit, for this {scope} only: never stored, logged or passed on.", "muted")
         )
-        sheet.text(("A wrong one is tried once and never repeated.", "muted"))
+        sheet.text(("If it is rejected, it is not retried.", "muted"))
     if question.kind == "passphrase":
         sheet.gap()
         sheet.text(
-            ("To skip this question next time: ", "muted"), f"ssh-add {quoting.quote_path(short_path(question.what))}"
+            ("To skip this prompt next time: ", "muted"), f"ssh-add {quoting.quote_path(short_path(question.what))}"
         )
     return list(sheet.lines)
 
@@ -129,18 +129,16 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
     sheet = Sheet(ctx, cells, label=LABEL)
     nodes = waiting_nodes(question, ctx)
     sheet.rows.append(BLANK)
-    sheet.text(
-        (f"{sym('look')} ", "warn"), "First connection to this machine from here. Nothing was sent to it yet.", hang=2
-    )
-    if mount_hint := own_container.hint(own_container.Part.SSH):
+    sheet.text((f"{sym('look')} ", "warn"), "First connection to this host. Nothing has been sent to it yet.", hang=2)
+    if mount_hint := own_container.hint(own_container.HostResource.SSH):
         sheet.text((f"{sym('look')} ", "warn"), mount_hint, hang=2)
     sheet.gap()
-    via = f"   through {question.via}" if question.via else ""
-    sheet.fact("machine", question.wanted_by, (via, "muted"))
+    via = f"   via {question.via}" if question.via else ""
+    sheet.fact("host", question.wanted_by, (via, "muted"))
     sheet.fact("node", listing([node.name for node in nodes], max_items=6))
     sheet.fact("key", question.algorithm)
     _fingerprint(sheet, "fingerprint", question.fingerprint)
-    sheet.fact("says it is", (question.server, "muted"))
+    sheet.fact("server", (question.server, "muted"))
     sheet.gap()
     sheet.text(
         ("To verify, run this on its console or in an open session; it must print the same fingerprint:", "muted")
@@ -148,19 +146,24 @@ def unknown_key_rows(question: Question, ctx: RenderContext, cells: int) -> list
     sheet.text(compare_command(question.algorithm), indent=2)
     sheet.gap()
     files = [short_path(path) for path in question.files]
-    sheet.fact("looked in", ", ".join(files) + ": no key for it" if files else "no file")
+    sheet.fact("searched", ", ".join(files) + ": no entry found" if files else "no file")
     if question.known_as:
         sheet.fact("same key", (f"{sym('look')} ", "warn"), f"also used by {listing(question.known_as, max_items=3)}")
     else:
-        sheet.fact("same key", (f"{sym('check')} ", "ok"), "used by no other known machine")
+        sheet.fact("same key", (f"{sym('check')} ", "ok"), "not used by any other known host")
     if files:
         sheet.gap()
-        sheet.text((f"If you trust it, the key is added to {files[0]}, for ssh as well. Then it connects.", "muted"))
+        sheet.text(
+            (
+                f"If you trust it, the key is added to {files[0]} (also used by ssh) and the connection continues.",
+                "muted",
+            )
+        )
     return list(sheet.lines)
 
 
 def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "strong bold") -> None:
-    """Adds a fingerprint, never truncated: it goes below its label if it does not fit next to it."""
+    """Adds a host key's fingerprint to ``sheet``, in full: below its label if it does not fit beside it."""
     if len(fingerprint) <= sheet.cells - sheet.label:
         sheet.fact(label, (fingerprint, style))
         return
@@ -170,8 +173,10 @@ def _fingerprint(sheet: Sheet, label: str, fingerprint: str, style: str = "stron
         sheet.rows.append(((fingerprint[start : start + sheet.cells], style),))
 
 
-def changed_key_rows(node: Node, reach: Reach, error: HostKeyChanged, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders a changed host key: both keys, possible causes, clues and the manual steps."""
+def changed_key_rows(
+    node: Node, reach: NodeAccessStatus, error: HostKeyChanged, ctx: RenderContext, cells: int
+) -> list[Line]:
+    """Renders the warning that a node's SSH host key has changed: both keys, possible causes and what to do."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
     sheet.text(
@@ -188,13 +193,13 @@ def changed_key_rows(node: Node, reach: Reach, error: HostKeyChanged, ctx: Rende
     target = reach.link.target if reach.link is not None else None
     sheet.fact("", (address(target) if target is not None else "", "muted"))
     sheet.head("Possible causes")
-    sheet.fact("harmless", "the machine was reinstalled, or its address now belongs to another one")
-    sheet.fact("hostile", f"somebody intercepts the connection to {node.name} and would read all that you type")
-    sheet.text("The two cannot be told apart from here, so dnet-tui does not connect.")
-    sheet.head("Clues")
+    sheet.fact("harmless", "the host was reinstalled, or its address now belongs to another host")
+    sheet.fact("attack", f"someone is intercepting the connection to {node.name} and could read everything you type")
+    sheet.text("dnet-tui cannot tell which it is, so it does not connect.")
+    sheet.head("Evidence")
     if node.state == "ready":
         id_age = "" if node.created is None else f" it has had for {duration(int(ctx.now - node.created))}"
-        sheet.fact("swarm", f"{node.name} is ready under the ID{id_age}: it was probably not reinstalled")
+        sheet.fact("swarm", f"{node.name} is ready with the node ID{id_age}: it was probably not reinstalled")
     else:
         sheet.fact("swarm", f"{node.name} is {node.state}")
     if target is not None and node.address:
@@ -209,8 +214,8 @@ def changed_key_rows(node: Node, reach: Reach, error: HostKeyChanged, ctx: Rende
             f"the new key is also used by {listing(error.known_as, max_items=3)}",
         )
     else:
-        sheet.fact("same key", "the new key is used by no other known machine")
-    sheet.head("Steps, by hand")
+        sheet.fact("same key", "the new key is not used by any other known host")
+    sheet.head("Manual steps")
     for number, (text, command, after) in enumerate(_steps(error, target.key_name if target else node.name, ctx), 1):
         sheet.text((f"{number}  ", "muted"), text, (command, "strong bold"), after, hang=3)
     return list(sheet.lines)
@@ -219,32 +224,32 @@ def changed_key_rows(node: Node, reach: Reach, error: HostKeyChanged, ctx: Rende
 def _steps(error: HostKeyChanged, name: str, ctx: RenderContext) -> list[tuple[str, str, str]]:
     return [
         ("On its console: ", compare_command(error.algorithm), "   must print the new key"),
-        ("If it does, here: ", forget_command(error, name), "   removes the old key"),
-        (f"Then {ctx.hint('t')} asks about the new key, like any unknown one", "", ""),
+        ("If it does, locally: ", forget_command(error, name), "   removes the old key"),
+        (f"Then press {ctx.hint('t')} to be prompted for the new key, as for any unknown key", "", ""),
         ("If it does not: do not connect, and tell your network administrator", "", ""),
     ]
 
 
 def forget_command(error: HostKeyChanged, name: str) -> str:
-    """Command that removes the old key, to be run by hand."""
+    """Returns the command that the user can run to remove the old host key."""
     return f"ssh-keygen -R {quoting.quote(name)} -f {quoting.quote_path(short_path(error.file))}"
 
 
 def commands_to_copy(error: HostKeyChanged, name: str) -> str:
-    """Returns the verify and remove commands, for the clipboard."""
+    """Returns two shell commands for the clipboard: one verifies a changed host key, the other removes the old key."""
     return f"{compare_command(error.algorithm)}\n{forget_command(error, name)}\n"
 
 
-def known_key_rows(node: Node, reach: Reach | None, ctx: RenderContext, cells: int) -> list[Line]:
+def known_key_rows(node: Node, reach: NodeAccessStatus | None, ctx: RenderContext, cells: int) -> list[Line]:
     """Renders a node's known host key, or why it was rejected."""
     sheet = Sheet(ctx, cells, label=LABEL)
     sheet.rows.append(BLANK)
     report = reach.link if reach is not None else None
     if reach is None or report is None:
-        sheet.text(f"{node.name} was never connected: its host key is not known here.")
+        sheet.text(f"{node.name} has never been connected, so its host key is unknown.")
         return list(sheet.lines)
     error = reach.problem
-    sheet.fact("machine", address(report.target))
+    sheet.fact("host", address(report.target))
     sheet.fact("known as", report.target.key_name)
     if isinstance(error, HostKeyRefused):
         sheet.fact("key", error.algorithm)
@@ -255,16 +260,16 @@ def known_key_rows(node: Node, reach: Reach | None, ctx: RenderContext, cells: i
         for row in wrap(error.hint, cells):
             sheet.rows.append(((row, "muted"),))
         sheet.gap()
-        sheet.text((f"{ctx.hint('t')} asks about it again.", "muted"))
+        sheet.text((f"Press {ctx.hint('t')} to be prompted again.", "muted"))
     else:
         shown = next((step.text for step in report.steps if step.name == "host key" and step.ok), "")
         sheet.fact("key", shown.partition(" ")[0])
-        _fingerprint(sheet, "fingerprint", report.fingerprint or shown.partition(" ")[2] or "not shown yet")
+        _fingerprint(sheet, "fingerprint", report.fingerprint or shown.partition(" ")[2] or "not received yet")
         if report.fingerprint:
             sheet.fact("", (f"{sym('check')} ", "ok"), "known, unchanged")
     files = (*report.target.known_hosts, *report.target.system_known_hosts)
-    sheet.fact("looked in", (", ".join(map(short_path, files)), "muted"))
-    sheet.fact("says it is", (report.server, "muted"))
+    sheet.fact("searched", (", ".join(map(short_path, files)), "muted"))
+    sheet.fact("server", (report.server, "muted"))
     if isinstance(error, HostKeyRefused) or report.fingerprint:
         sheet.gap()
         algorithm = error.algorithm if isinstance(error, HostKeyRefused) else "ssh-ed25519"

@@ -1,4 +1,4 @@
-"""The detail of a stack: its services, other objects, and changes since it was deployed."""
+"""Detail view of a stack: its services, other objects, and changes since it was deployed."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from backends.quoting import command_line
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
-from backends.state.wording import image_change, listing, short_image
+from backends.state.wording import count_of, image_change, listing, short_image
 from tui.details.network.network import addresses, used_line
 from tui.details.sheet import Sheet, one_row, spaced, tally
 from tui.look.symbols import health_state, state
 from tui.tables.spec import Detail, RenderContext
-from tui.text.ago import age, ago, plural
+from tui.text.ago import age, ago
 from tui.text.span import Line, line
 
 #: Label in which ``docker stack deploy`` records the image from the Compose file.
@@ -23,7 +23,7 @@ _IMAGE_LABEL = "com.docker.stack.image"
 
 
 def stack_services(stack: Stack, snapshot: Snapshot) -> tuple[Service, ...]:
-    """Services of a stack, by name."""
+    """Returns a stack's services, sorted by name."""
     return relations(snapshot).services_of_stack(stack.name)
 
 
@@ -34,7 +34,7 @@ def stack_state_counts(stack: Stack, ctx: RenderContext) -> Mapping[str, int]:
 
 
 def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
-    """Returns ``✗ 1 failing  ◐ 1 updating``, or ``● healthy`` if all services are."""
+    """Formats a stack's state: ``● healthy``, or counts of the services that are not: ``✗ 1 failing  ◐ 1 updating``."""
     counts = stack_state_counts(stack, ctx)
     if not counts:
         return state("none", "no services")
@@ -53,13 +53,14 @@ def stack_tasks(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
 
 
 def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Describes a stack; ``full`` is for the describe page."""
+    """Builds a stack's detail view; ``full`` selects the longer version for the describe page."""
     snapshot = ctx.snapshot
     sheet = Sheet(ctx, cells, full=full)
     running, desired = stack_tasks(stack, ctx)
     services = stack_services(stack, snapshot)
     sheet.fact("state", stack_state_line(stack, ctx))
-    sheet.fact("services", f"{len(services)}, {running} of {plural(desired, 'task')} running")
+    tasks = "task running" if max(running, desired) == 1 else "tasks running"
+    sheet.fact("services", f"{len(services)}, {count_of(running, desired, tasks)}")
     sheet.fact("created", ago(stack.created, ctx.now))
     health = services_health(snapshot, ctx.now)
     if services:
@@ -105,7 +106,7 @@ def _resources(sheet: Sheet, stack: Stack) -> None:
     for network in sorted(networks.values(), key=lambda n: (n.stack != stack.name, n.name)):
         users = [_short(s.name, stack.name) for s in related.services_on(network)]
         own = network.stack == stack.name
-        of = f"of stack {network.stack}" if network.stack else "external"
+        of = f"from stack {network.stack}" if network.stack else "external"
         remark = used_line(addresses(network, snapshot), "") if own else ((of, "muted"),)
         rows.append((_kind("network" if own else ""), line(_short(network.name, stack.name)), _users(users), remark))
     for kind, ids, source in (("config", stack.configs, snapshot.configs), ("secret", stack.secrets, snapshot.secrets)):
@@ -130,7 +131,7 @@ def _resources(sheet: Sheet, stack: Stack) -> None:
     for name, users in sorted(volumes.items()):
         rows.append((_kind("volume"), line(_short(name, stack.name)), _users(users), (("one per node", "muted"),)))
     if rows:
-        sheet.grid(("Also", "name", "used by", "note"), rows, cuts=" m")
+        sheet.grid(("Resources", "name", "used by", "note"), rows, cuts=" m")
 
 
 def _kind(word: str) -> Line:
@@ -149,7 +150,7 @@ def _drift(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
     ]
     if not changed:
         return
-    sheet.head("Changed since deployment", "according to its label")
+    sheet.head("Changed since deployment", "compared with the deployed image")
     for service, image in changed:
         sheet.text(_short(service.name, stack), ("   image ", "muted"), image_change(image, service.image), hang=2)
 
@@ -166,7 +167,7 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     rows = [
         one_row("state", stack_state_line(stack, ctx), cells=cells),
         *(one_row("", h.reason, cells=cells) for h in bad[:1]),
-        one_row("tasks", f"{running} of {desired} running", cells=cells),
+        one_row("tasks", count_of(running, desired, "running"), cells=cells),
         one_row("services", spaced(*names), cells=cells),
         one_row("networks", listing(networks, max_items=6) or ("none", "muted"), cells=cells),
         one_row("created", ago(stack.created, ctx.now), cells=cells),

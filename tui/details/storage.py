@@ -1,4 +1,4 @@
-"""The details of volumes, images, configs and secrets, with their users."""
+"""The details of volumes, images, configs and secrets, including the services and containers that use them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _USERS = 12
 
 
 def user_names(key: Key, snapshot: Snapshot) -> tuple[str, ...]:
-    """Services that use an object, then containers that belong to none of them."""
+    """Returns the names of the services and containers that use a volume, image, config or secret.
+
+    A container is left out if its service is already listed.
+    """
     users = relations(snapshot).users(key)
     ids = {s.id for s in users.services}
     standalone = [container_name(c, snapshot) for c in users.containers if c.service_id not in ids]
@@ -26,7 +29,7 @@ def user_names(key: Key, snapshot: Snapshot) -> tuple[str, ...]:
 
 
 def used_line(key: Key, snapshot: Snapshot) -> Line:
-    """``● used by 2 services, 3 containers``, ``○ unused``."""
+    """Formats what uses a volume, image, config or secret: ``● used by 2 services, 3 containers``, ``○ unused``."""
     users = relations(snapshot).users(key)
     if not users:
         return state("unused")
@@ -118,13 +121,13 @@ def image_detail(image: Image, ctx: RenderContext, cells: int, *, full: bool = F
 
 
 def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Describes a config or secret; a secret's data cannot be read."""
+    """Builds the detail view of a config or secret. A secret's content is not available."""
     sheet = Sheet(ctx, cells, full=full)
     changed = ago(item.updated, ctx.now) if item.updated and item.updated != item.created else ""
     sheet.fact("state", used_line(item.key, ctx.snapshot))
     if isinstance(item, Config):
         sheet.fact("size", f"{item.size:,} bytes" if item.size else "")
-    sheet.fact("created", spaced(ago(item.created, ctx.now), labelled("changed", changed) if changed else ""))
+    sheet.fact("created", spaced(ago(item.created, ctx.now), labelled("updated", changed) if changed else ""))
     sheet.fact("stack", item.stack or "none")
     sheet.fact("id", item.id)
     if isinstance(item, Secret):

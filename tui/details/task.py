@@ -1,4 +1,4 @@
-"""The detail of a task: its state, error and explanation, addresses, and earlier tasks of its slot."""
+"""Detail view of a task: its state, error and explanation, addresses, and earlier tasks of its slot."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ _PAST = 6
 
 
 def task_state(task: Task, ctx: RenderContext) -> str:
-    """Returns a task's display state; ``waiting`` during the restart delay."""
+    """Returns the state to display for a task: usually Swarm's own, but ``waiting`` during the restart delay."""
     if task.desired_state == "ready" and task.state in BEFORE_RUNNING:
         return "waiting"
     return task_word(task, ctx.snapshot.nodes.get(task.node_id))
 
 
 def task_state_line(task: Task, ctx: RenderContext) -> Line:
-    """``✗ failed``."""
+    """Formats a task's state, such as ``✗ failed``."""
     status = task_state(task, ctx)
     return health_state(status)
 
 
-def slot_mates(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
-    """The other tasks of its slot (of a global service: of its node), newest first."""
+def other_tasks_in_slot(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
+    """Returns the other tasks in the same slot (for a global service, on the same node), newest first."""
     same = [
         other
         for other in relations(snapshot).tasks_of(task.service_id)
@@ -47,13 +47,13 @@ def slot_mates(task: Task, snapshot: Snapshot) -> tuple[Task, ...]:
 
 
 def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
-    """Returns a note on a task that is not running yet and has no error: when it starts and which attempt it is.
+    """Returns a note on a task that is waiting to start: the remaining restart delay and its slot's recent failures.
 
-    ``same_error_as`` names the slot that already shows the same error.
+    ``same_error_as`` names another slot that already shows the same error, so that the note can refer to it.
     """
     if task.is_over or task.state == "running" or task.error:
         return ""
-    before = [t for t in slot_mates(task, ctx.snapshot) if t.failed and ctx.now - state_time(t) <= 600]
+    before = [t for t in other_tasks_in_slot(task, ctx.snapshot) if t.failed and ctx.now - state_time(t) <= 600]
     parts: list[str] = []
     service = ctx.snapshot.services.get(task.service_id)
     if task.desired_state == "ready" and service is not None and task.created is not None:
@@ -64,20 +64,20 @@ def note(task: Task, ctx: RenderContext, same_error_as: str = "") -> str:
     if before:
         same = len({fingerprint(error_text(t)) for t in before}) == 1
         ended = (
-            f" with the error of {same_error_as}"
+            f" with the same error as {same_error_as}"
             if same_error_as
             else " with the same error"
             if same and len(before) > 1
             else ""
         )
-        what = "the previous one failed" if len(before) == 1 else f"the previous {len(before)} failed"
+        failures = "the previous one failed" if len(before) == 1 else f"the previous {len(before)} failed"
         number = f"attempt {len(before) + 1}; " if len(before) < TASK_HISTORY else "at least "
-        parts.append(f"{number}{what}{ended}")
+        parts.append(f"{number}{failures}{ended}")
     return "; ".join(parts) or task.message
 
 
 def task_detail(task: Task, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Describes a task; ``full`` is for the describe page."""
+    """Builds a task's detail view; ``full`` selects the longer version for the describe page."""
     name = relations(ctx.snapshot).task_name(task)
     sheet = Sheet(ctx, cells, full=full)
     node = ctx.snapshot.nodes.get(task.node_id)
@@ -115,7 +115,7 @@ def _since(task: Task, ctx: RenderContext) -> str:
 
 
 def exit_line(task: Task) -> Line:
-    """Returns ``126   command cannot be executed``; empty while the task has no exit code."""
+    """Formats a task's exit code with its meaning: ``126   command cannot be executed``; empty if there is none."""
     if task.exit_code is None or (not task.exit_code and not task.is_over) or not task.container_id:
         return ()
     return spaced(str(task.exit_code), (EXIT_MEANINGS.get(task.exit_code, ""), "muted"))
@@ -137,17 +137,17 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
         sheet.text(others)
         service = sheet.ctx.snapshot.services.get(task.service_id)
         if service is not None:
-            sheet.text(("to undo it  ", "muted"), command_line("docker service rollback", service.name), hang=2)
+            sheet.text(("to undo  ", "muted"), command_line("docker service rollback", service.name), hang=2)
     if task.state == "pending":
         why = why_pending(task, sheet.ctx.snapshot)
         if why is not None and not why.fitting:
-            sheet.head("Reason", ((sheet.ctx.hint("w"), "strong bold"), (" in full", "muted")))
+            sheet.head("Reason", ((sheet.ctx.hint("w"), "strong bold"), (" details", "muted")))
             sheet.text(why.summary)
             for index, remedy in enumerate(why.remedies, 1):
                 sheet.text((f"{index}  ", "muted"), remedy.text, hang=3)
                 sheet.text((remedy.command, "muted"), indent=3, hang=2)
     elif note(task, sheet.ctx):
-        sheet.head("Now")
+        sheet.head("Status")
         sheet.text(note(task, sheet.ctx))
 
 
@@ -160,7 +160,8 @@ _EXPLANATIONS: tuple[tuple[str, str], ...] = (
     ("executable file not found in", "The command is not in the image, or not on its PATH."),
     ("exec format error", "The image was built for another CPU architecture."),
     ("No such image", "The node could not pull the image: wrong name, no access, or registry unreachable."),
-    ("pull access denied", "The registry has no such image, or requires a login."),
+    ("no basic auth credentials", "The registry requires a login: run :login, then update with --with-registry-auth."),
+    ("pull access denied", "The registry has no such image, or requires a login (:login)."),
     ("manifest unknown", "The registry has no such tag."),
     ("failed to resolve reference", "The node could not pull the image: wrong name or tag, or registry unreachable."),
     ("no suitable node", "No node meets all requirements of the scheduler."),
@@ -169,31 +170,31 @@ _EXPLANATIONS: tuple[tuple[str, str], ...] = (
     ("port is already allocated", "Another container on that node uses the port."),
     ("no space left on device", "The disk of that node is full."),
     ("starting container failed", "The engine could not start the container."),
-    ("task: non-zero exit", "The program exited by itself; its log may tell why."),
+    ("task: non-zero exit", "The program exited with an error; check its logs."),
     ("unhealthy", "Its health check failed, so the swarm stopped it."),
 )
 
 
 def explain_failure(task: Task, snapshot: Snapshot) -> str:
-    """Like ``explain_error``, but a recorded OOM kill takes precedence."""
+    """Returns a one-sentence explanation of why a task failed: an OOM kill, or what its error message means."""
     killed = snapshot.killed.get(task.service_id, 0.0)
     if task.exit_code == 137 and abs(killed - state_time(task)) < _OOM_WINDOW:
-        return "The kernel killed it: it needed more memory than its limit."
+        return "OOM-killed by the kernel: it exceeded its memory limit."
     return explain_error(error_text(task), task.exit_code)
 
 
 def explain_error(text: str, exit_code: int | None) -> str:
-    """Returns a one-sentence explanation of an error, or an empty string."""
+    """Explains a common Docker error message or exit code 137 in plain words; empty if it is not recognised."""
     for fragment, explanation in _EXPLANATIONS:
         if fragment in text:
             if exit_code == 137:
-                return f"{explanation} Exit 137 is SIGKILL: often too little memory."
+                return f"{explanation} Exit 137 is SIGKILL: often out of memory."
             return explanation
-    return "SIGKILL: often too little memory, or it did not stop in time." if exit_code == 137 else ""
+    return "SIGKILL: often out of memory, or it did not stop in time." if exit_code == 137 else ""
 
 
 def previous_image_note(task: Task, ctx: RenderContext) -> str:
-    """Names a sibling task that runs another image, if any: ``Slot 1 still runs shop/worker:1.9.``"""
+    """Returns a note if another task of the service runs a different image: ``Slot 1 still runs shop/api:1.9.``"""
     for other in relations(ctx.snapshot).tasks_of(task.service_id):
         if other.state == "running" and other.image != task.image and other.image:
             where = f"Slot {other.slot}" if other.slot else "Another node"
@@ -216,7 +217,7 @@ def _addresses(sheet: Sheet, task: Task) -> None:
 
 def _slot(sheet: Sheet, task: Task) -> None:
     ctx = sheet.ctx
-    mates = slot_mates(task, ctx.snapshot)
+    mates = other_tasks_in_slot(task, ctx.snapshot)
     if not mates:
         return
     failures = sum(1 for t in (task, *mates) if t.failed and ctx.now - state_time(t) <= 600)

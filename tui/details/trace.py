@@ -1,4 +1,4 @@
-"""Renders a trace report: the verdict and its fix, a diagram of the path, and each hop with its evidence."""
+"""Renders the result of a connectivity trace from A to B: the verdict, the fix, and each hop with its evidence."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from tui.text.span import Line, line
 
 _SIGNS = {HopResult.PASS: ("ok", "ok"), HopResult.FAIL: ("fail", "err"), HopResult.UNKNOWN: ("unknown", "muted")}
 _VERDICTS = {
-    TraceVerdict.REACHED: ("ok", "ok", "reached"),
-    TraceVerdict.BLOCKED: ("fail", "err", "cannot reach"),
-    TraceVerdict.UNKNOWN: ("unknown", "warn", "not known"),
+    TraceVerdict.REACHED: ("ok", "ok", "reachable"),
+    TraceVerdict.BLOCKED: ("fail", "err", "unreachable"),
+    TraceVerdict.UNKNOWN: ("unknown", "warn", "unknown"),
 }
 #: Width of the label column, in cells.
 _LABEL = 8
@@ -32,15 +32,15 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
         sheet.fact("cause", fault.cause.value)
         if fault.fix:
             on = line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line()
-            copy_hint = line("   ", (ctx.hint("c"), "strong bold"), (" copies", "muted"))
-            sheet.fact("mend", (fault.fix, "accent"), on, copy_hint)
+            copy_hint = line("   ", (ctx.hint("c"), "strong bold"), (" copy", "muted"))
+            sheet.fact("fix", (fault.fix, "accent"), on, copy_hint)
     sheet.fact("also", report.also)
     sheet.gap()
     sheet.rows += _drawing(report.first, cells)
     counts = [sum(hop.result is result for hop in report.first.hops) for result in HopResult]
     summary = (
-        f"{counts[0]} pass",
-        f"{counts[1]} fails" if counts[1] else "",
+        f"{counts[0]} passed",
+        f"{counts[1]} failed" if counts[1] else "",
         f"{counts[2]} unknown" if counts[2] else "",
     )
     sheet.head("Hops", ", ".join(filter(None, summary)))
@@ -53,7 +53,7 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
 
 
 def _drawing(path: TracedPath, cells: int) -> list[Line]:
-    """Draws the path with a symbol per hop; the line is dashed after the hop that fails."""
+    """Draws a traced network path as a line with a symbol per hop; the line is dashed after the hop that fails."""
     room = cells - width(path.source) - width(path.target) - 4
     step = min(12, (room - len(path.hops)) // (len(path.hops) + 1))
     if step < 2 or not path.hops:
@@ -69,7 +69,7 @@ def _drawing(path: TracedPath, cells: int) -> list[Line]:
 
 
 def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
-    """Renders one row for a hop that passed, otherwise all of its evidence."""
+    """Renders one hop of a connectivity trace: a single row if its test passed, otherwise all details."""
     sign, tone = _SIGNS[hop.result]
     status = (f"{hop.result.value:<7}", tone if tone == "err" else "muted")
     head = line(
@@ -92,15 +92,15 @@ def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
 
 
 def _other_paths(sheet: Sheet, report: TraceReport) -> None:
-    """Lists the paths between the other replicas, worst first, to help narrow down the fault."""
+    """Adds the trace results for the remaining source and target pairs, after the main path, to help locate a fault."""
     others = report.paths[1:]
     if not others:
         return
-    sheet.head("Other ways", plural(len(others), "way"))
+    sheet.head("Other paths", plural(len(others), "path"))
     for path in others[:_MAX_OTHER_PATHS]:
         sign, tone, label = _VERDICTS[path.verdict]
         why = path.fault.message if path.fault is not None and path.fault.message != report.message else ""
-        same = "the same" if path.fault is not None and not why else why
+        same = "same cause" if path.fault is not None and not why else why
         sheet.rows.append(
             cut_line(
                 spaced(line((sym(sign), tone), f" {path.source} {sym('to')} {path.target}"), label, same), sheet.cells
@@ -110,7 +110,7 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
 
 
 def _tested(sheet: Sheet, report: TraceReport) -> None:
-    """Shows how each node was accessed, and why others could not be."""
+    """Adds the nodes on which the trace ran its tests and by which method, and why other nodes were skipped."""
     sheet.gap()
     names = sheet.ctx.snapshot.node_name
     probed = [
@@ -119,4 +119,4 @@ def _tested(sheet: Sheet, report: TraceReport) -> None:
     sheet.fact("tested", (f"on {listing(probed, 8)}" if probed else "", "muted"))
     for node in report.nodes:
         if node.method is None:
-            sheet.fact("not on", (f"{names(node.node_id)}: {node.why}", "warn"))
+            sheet.fact("skipped", (f"{names(node.node_id)}: {node.why}", "warn"))

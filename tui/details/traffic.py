@@ -1,4 +1,6 @@
-"""Traffic rows and details: an object's connections, one pair in full, and unused ports and networks."""
+"""Traffic rows and details: an object's connections, the details of a client-server pair, and unused ports and
+networks.
+"""
 
 from __future__ import annotations
 
@@ -24,11 +26,11 @@ from tui.text.span import Line, line
 
 #: Labels for how a connection reached its target.
 _VIA_LABELS = {
-    Via.TASK: "task address",
-    Via.VIP: "virtual address",
+    Via.TASK: "task IP",
+    Via.VIP: "virtual IP",
     Via.MESH: "routing mesh",
-    Via.HOST: "port of the node",
-    Via.BRIDGE: "node's bridge",
+    Via.HOST: "host port",
+    Via.BRIDGE: "local bridge",
 }
 #: Idle neighbours are listed only up to this count; maximum rows of a list in a description.
 _MAX_IDLE, _MAX_ROWS = 8, 6
@@ -37,7 +39,7 @@ _MAX_IDLE, _MAX_ROWS = 8, 6
 
 
 def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
-    """Returns the keys under which an object appears in flows.
+    """Returns all keys that may stand for an object as the client or server of a traffic flow.
 
     A task and its container are equivalent; a node covers everything that runs on it.
     """
@@ -52,7 +54,7 @@ def sides_of(key: Key, snapshot: Snapshot) -> frozenset[Key]:
 
 
 def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
-    """Returns the service of a task or container, or ``side`` itself if it has none."""
+    """Returns the key of the service that owns the task or container ``side``, or ``side`` itself if there is none."""
     workload = None if side is None else snapshot.tasks.get(side.id) or snapshot.containers.get(side.id)
     return Key(Kind.SERVICE, workload.service_id) if workload is not None and workload.service_id else side
 
@@ -61,15 +63,15 @@ def service_of(side: Key | None, snapshot: Snapshot) -> Key | None:
 
 
 class TrafficRow(Value, frozen=True, kw_only=True):
-    """A connected pair, a listening port or an idle neighbour; the last two have no connections."""
+    """A row of the traffic list: a client-server pair, a listening port, or a reachable service without traffic."""
 
     key: Key
-    part: str | tuple[int, str] = ""
-    """The section heading, with its sort position."""
+    section: str | tuple[int, str] = ""
+    """The heading of the row's section with its sort position, such as ``(0, "Inbound")``; empty for no section."""
     flow: Flow
-    other: Party
-    """The end that actions apply to."""
-    how: str = ""
+    peer: Party
+    """The peer that actions on this row, such as opening logs, apply to."""
+    via_text: str = ""
     fault: bool = False
 
     @property
@@ -78,25 +80,25 @@ class TrafficRow(Value, frozen=True, kw_only=True):
 
     @property
     def names(self) -> tuple[str, str, str]:
-        """Names of the client, the server and ``other``."""
-        return _name(self.flow.caller), _name(self.flow.called), _name(self.other)
+        """The display names of the client, the server, and ``peer`` (the one that actions on this row apply to)."""
+        return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
 def _name(party: Party) -> str:
-    return party.name or party.address or "outside"
+    return party.name or party.address or "external"
 
 
 def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterator[TrafficRow]:
-    """Yields the rows of an object, or all pairs in the swarm if ``of`` is ``None``."""
+    """Yields the traffic rows of the object ``of``, or of all client-server pairs if ``of`` is ``None``."""
     if of is None:
         yield from (_pair("", flow, flow.called if flow.called.key else flow.caller) for flow in traffic.flows)
         return
     own = sides_of(of, snapshot)
     for flow in traffic.flows:
         if flow.called.key in own:
-            yield _pair((0, "Called by"), flow, flow.caller)
+            yield _pair((0, "Inbound"), flow, flow.caller)
         if flow.caller.key in own:
-            yield _pair((1, "Talks to"), flow, flow.called)
+            yield _pair((1, "Outbound"), flow, flow.called)
     yield from _listeners(traffic, snapshot, of, own)
     service = service_of(of, snapshot)
     owner = snapshot.services.get(service.id) if traffic.since and service is not None else None
@@ -113,16 +115,16 @@ def _pair(
     )
     key = Key(Kind.ENGINE, f"{part}/{caller}/{called}/{flow.port}/{flow.protocol}/{flow.network}/{flow.via}")
     return TrafficRow(
-        key=key, part=part, flow=flow, other=other, how=_via_label(flow) if how is None else how, fault=fault
+        key=key, section=part, flow=flow, peer=other, via_text=_via_label(flow) if how is None else how, fault=fault
     )
 
 
 def _via_label(flow: Flow) -> str:
-    return "to the outside" if flow.called.key is None else _VIA_LABELS[flow.via]
+    return "external" if flow.called.key is None else _VIA_LABELS[flow.via]
 
 
 def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key]) -> Iterator[TrafficRow]:
-    """Yields an object's listening ports, once across its replicas; for a node, those of each container."""
+    """Yields an object's listening ports, deduplicated across replicas. For a node, yields each container's ports."""
     callers: dict[tuple[Key | None, int, str], list[str]] = {}
     for flow in traffic.flows:
         callers.setdefault((flow.called.key, flow.port, flow.protocol), []).append(_name(flow.caller))
@@ -134,19 +136,22 @@ def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key
     for (side, port, protocol, name), listener in ports.items():
         sides = sides_of(listener.container, snapshot) | {of}
         names = dict.fromkeys(caller for each in sides for caller in callers.get((each, port, protocol), ()))
-        how = f"by {listing(list(names))}" if names else "no call seen"
+        how = f"from {listing(list(names))}" if names else "no traffic seen"
         container = snapshot.containers.get(side.id)
         called = Party(key=side, name=container_name(container, snapshot) if container is not None else "")
         where = Party(name=name)
         flow = Flow(caller=where, called=called, port=port, protocol=protocol)
         other = Party(key=side, name=name)
-        yield _pair((2, "Listens on"), flow, other, "unreachable" if listener.loopback else how, listener.loopback)
+        yield _pair((2, "Listening"), flow, other, "unreachable" if listener.loopback else how, listener.loopback)
 
 
 def _idle_neighbours(
     traffic: Traffic, snapshot: Snapshot, service: Service, own: frozenset[Key]
 ) -> Iterator[TrafficRow]:
-    """Yields the services on the same networks that it had no connection with, if there are only a few."""
+    """Yields a row for each service that shares a network with ``service`` but had no traffic with it.
+
+    Yields nothing if there are more than ``_MAX_IDLE`` such services.
+    """
     sides = ((flow.caller.key, flow.called.key) for flow in traffic.flows)
     peers = {service_of(side, snapshot) for both in sides if not own.isdisjoint(both) for side in both}
     near = relations(snapshot).reaches(service)
@@ -157,33 +162,36 @@ def _idle_neighbours(
         port, network = ports.get(other.key), listing([network.name for network in neighbour.networks])
         number, protocol = (port.port, port.protocol) if port else (0, "tcp")
         flow = Flow(caller=Party(name=service.name), called=other, port=number, protocol=protocol, network=network)
-        yield _pair((3, "Could talk to, no connection seen"), flow, other, "" if port else "no port seen")
+        yield _pair((3, "Reachable, no traffic seen"), flow, other, "" if port else "no port seen")
 
 
 # Descriptions
 
 
 def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
-    """Describes a row; the swarm-wide list shows what is unused first."""
+    """Builds the detail pane for a row of the traffic list.
+
+    In the swarm-wide list, the pane starts with the unused ports and networks.
+    """
     sheet = Sheet(ctx, cells)
     compact: tuple[Line, ...] = ()
     caller, called, title = row.names
     if row.has_traffic:
         title = f"{caller} {sym('to')} {called}"
     traffic = ctx.traffic(False)
-    if not row.part and traffic is not None:
+    if not row.section and traffic is not None:
         compact = _unused_rows(traffic, ctx, cells)
         _unused_block(sheet, traffic)
         sheet.head(title)
-        title = "Never met, never called"
+        title = "No traffic seen"
     if row.has_traffic:
         per_task = _pair_facts(sheet, row.flow)
         facts = sheet.lines[:4]
         compact = compact or (*facts, *(one_row(side, words, cells=cells, width=LABEL) for side, words in per_task))
     else:
         sheet.fact("port", f"{row.flow.port}/{row.flow.protocol}" if row.flow.port else "")
-        sheet.fact("over", row.flow.network)
-        sheet.fact("", "no other container can reach it" if row.fault else row.how)
+        sheet.fact("network", row.flow.network)
+        sheet.fact("", "no other container can reach it" if row.fault else row.via_text)
     name = called if row.flow.called.key else caller
     command = command_line("dnet-tui flows", name, "--tasks") if row.has_traffic else ""
     sheet.command(command)
@@ -191,17 +199,20 @@ def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
-    """Adds a pair's connections and the tasks that hold them; returns a compact form of the latter."""
+    """Adds a client-server pair's connection counts to ``sheet``, in total and per task.
+
+    Returns the per-task counts as (label, row) pairs, for the compact detail pane.
+    """
     sign = (f"{sym('ok')} ", "ok") if flow.now else (f"{sym('ended')} ", "muted")
     sheet.fact("state", sign, f"{plural(flow.now, 'connection')} to {flow.port}/{flow.protocol}")
-    sheet.fact("in 5 min", plural(flow.recent, "connection"))
+    sheet.fact("last 5 min", plural(flow.recent, "connection"))
     network = relations(sheet.ctx.snapshot).network(flow.network) if flow.network else None
     # Local networks on different nodes may share a name.
     subnets = ", ".join(network.subnets) if network and network.is_swarm else ""
-    sheet.fact("over", spaced(flow.network, (subnets, "muted")))
-    sheet.fact("through", _via_label(flow))
+    sheet.fact("network", spaced(flow.network, (subnets, "muted")))
+    sheet.fact("via", _via_label(flow))
     short = []
-    for title, counts in zip(("callers", "called"), _holders(flow, sheet.ctx), strict=True):
+    for title, counts in zip(("clients", "servers"), _connections_per_task(flow, sheet.ctx), strict=True):
         if not counts:
             continue
         total, (busiest, peak) = sum(counts.values()), counts.most_common(1)[0]
@@ -212,15 +223,18 @@ def _pair_facts(sheet: Sheet, flow: Flow) -> list[tuple[str, Line]]:
             for name, now in counts.most_common()
         ]
         short.append((title, spaced(*(line((f"{name} ", "muted"), now) for name, now in rows), gap=2)))
-        sheet.grid((title.capitalize(), "connections now"), rows[:_MAX_ROWS], "lr", "m")
+        sheet.grid((title.capitalize(), "open connections"), rows[:_MAX_ROWS], "lr", "m")
         sheet.more(len(rows) - _MAX_ROWS)
         if lopsided:
             sheet.text((f"{sym('look')} ", "warn"), f"{100 * peak // total} % of them are held by {busiest}", hang=2)
     return short
 
 
-def _holders(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
-    """Counts open connections per client task and per server task; empty if the flow is already per task."""
+def _connections_per_task(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]]:
+    """Breaks down a flow between services: counts its open connections per client task and per server task.
+
+    Both counters are empty if neither end of the flow is a service.
+    """
     traffic, counters = ctx.traffic(True), (Counter[str](), Counter[str]())
     if traffic is not None and Kind.SERVICE in {side.kind for side in (flow.caller.key, flow.called.key) if side}:
         pairs = _BY_SERVICE.get((traffic,), lambda: _by_service(traffic, ctx.snapshot))
@@ -231,7 +245,7 @@ def _holders(flow: Flow, ctx: RenderContext) -> tuple[Counter[str], Counter[str]
 
 
 class _PeerPair(NamedTuple):
-    """What the connections of a row have in common."""
+    """The key that groups connections into one row of the traffic list: client, server, port, network and route."""
 
     caller: Key | None
     called: Key | None
@@ -241,7 +255,7 @@ class _PeerPair(NamedTuple):
 
 
 def _by_service(traffic: Traffic, snapshot: Snapshot) -> dict[_PeerPair, list[Flow]]:
-    """Open connections between tasks, by their services."""
+    """Groups the open connections between tasks by the tasks' services."""
     grouped = defaultdict[_PeerPair, list[Flow]](list)
     for flow in traffic.flows:
         if flow.now:
@@ -254,7 +268,10 @@ _BY_SERVICE: Memo[dict[_PeerPair, list[Flow]]] = Memo()
 
 
 def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
-    """Adds referenced services that were never contacted, unused ports and unused networks."""
+    """Adds unused ports, networks and service dependencies to a detail pane.
+
+    A dependency is unused if a service names another in an environment variable but has not been seen contacting it.
+    """
     related = relations(sheet.ctx.snapshot)
     report = unused(traffic, sheet.ctx.snapshot)
     for unmet in report.dependencies[:_MAX_ROWS]:
@@ -266,22 +283,22 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
     sheet.more(len(report.dependencies) - _MAX_ROWS)
     since = f"since {clock(traffic.since, sheet.ctx.now)}"
     if report.ports:
-        sheet.head("Ports nobody called", since)
+        sheet.head("Unused ports", since)
         for port in report.ports[: 2 * _MAX_ROWS]:
-            where = "   published, not called there" if port.published else ""
-            where = "   127.0.0.1 only: nobody can" if port.loopback else where
+            where = "   published, no traffic seen" if port.published else ""
+            where = "   127.0.0.1 only: unreachable" if port.loopback else where
             sheet.text(f"{port.port:<6}", port.name, (where, "muted"), hang=6)
         sheet.more(len(report.ports) - 2 * _MAX_ROWS)
     if report.networks:
-        sheet.head("Networks nobody used", since)
+        sheet.head("Unused networks", since)
         for network in report.networks[:_MAX_ROWS]:
             names = listing([one.name for one in related.services_on(network)])
-            sheet.text(network.name, (f"   {names or 'no service is on it'}", "muted"), hang=2)
+            sheet.text(network.name, (f"   {names or 'no services attached'}", "muted"), hang=2)
         sheet.more(len(report.networks) - _MAX_ROWS)
 
 
 def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """Returns a version of ``_unused_block`` in at most six rows."""
+    """Summarises unused service dependencies, ports and networks in at most six rows, for the compact detail pane."""
     report = unused(traffic, ctx.snapshot)
     rows = [cut_line(_unmet(one), cells) for one in report.dependencies]
     if len(rows) > 4:
@@ -298,30 +315,33 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
     for label, items in (("ports", ports), ("networks", [line(one.name) for one in report.networks])):
         if items:
             rows.append(one_row(label, *on_rows(items, cells - 10, 1), cells=cells))
-    return tuple(rows) or (line(("Everybody that is named in an environment was called.", "muted")),)
+    return tuple(rows) or (line(("Every service referenced in an environment variable was contacted.", "muted")),)
 
 
 def _unmet(unmet: UnusedDependency) -> Line:
-    """Returns ``▲ shop_web references shop_redis in CACHE, but they share no network``."""
+    """Formats an unused dependency: one service names another in an environment variable but has not contacted it.
+
+    Example: ``▲ shop_web references shop_redis in CACHE, but they share no network``.
+    """
     sign = (f"{sym('look')} ", "warn") if unmet.no_shared_network else (f"{sym('ended')} ", "muted")
-    why = "but they share no network" if unmet.no_shared_network else "no connection was seen"
-    return line(sign, f"{unmet.caller.name} names {unmet.called.name}", (f" in {unmet.variable}, {why}", "muted"))
+    why = "but they share no network" if unmet.no_shared_network else "but no traffic was seen"
+    return line(sign, f"{unmet.caller.name} references {unmet.called.name}", (f" in {unmet.variable}, {why}", "muted"))
 
 
 def traffic_summary(sheet: Sheet, traffic: Traffic, key: Key) -> None:
-    """Adds an object's inbound and outbound peers to its description."""
+    """Adds the "Traffic" section to an object's detail pane: who connects to it, and whom it connects to."""
     own = sides_of(key, sheet.ctx.snapshot)
     callers = _counts((flow.caller, flow.now) for flow in traffic.flows if flow.called.key in own)
     called = _counts((flow.called, flow.now) for flow in traffic.flows if flow.caller.key in own)
     if callers or called:
-        sheet.head("Traffic when last looked at", ((sheet.ctx.hint("m"), "strong bold"), (" now", "muted")))
-        sheet.fact("called by", callers or ("nobody", "muted"))
-        sheet.fact("talks to", called or ("nobody", "muted"))
+        sheet.head("Traffic (last sample)", ((sheet.ctx.hint("m"), "strong bold"), (" live", "muted")))
+        sheet.fact("inbound", callers or ("none", "muted"))
+        sheet.fact("outbound", called or ("none", "muted"))
 
 
 def _counts(peers: Iterable[tuple[Party, int]]) -> str:
-    """``shop_web 89, observe_prometheus 8``."""
+    """Formats peers with their connection counts: ``shop_web 89, observe_prometheus 8``."""
     counts = Counter[str]()
     for party, now in peers:
-        counts["outside" if party.key is None else party.name] += now
+        counts["external" if party.key is None else party.name] += now
     return listing([f"{name} {count}" for name, count in counts.most_common()], max_items=_MAX_ROWS)

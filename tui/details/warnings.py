@@ -1,5 +1,7 @@
-"""Unusual settings of an engine, explained, with a fix. Sources: moby ``daemon/info_unix.go``
-(the texts of ``docker info``) and Docker's manual."""
+"""Explanations and fixes for unusual engine settings.
+
+Sources: moby ``daemon/info_unix.go`` (the texts of ``docker info``) and Docker's manual.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +12,12 @@ from backends.model import EngineInfo
 
 @dataclass(frozen=True, slots=True)
 class UnusualSetting:
-    """Unusual setting or warning of an engine."""
+    """A warning from ``docker info`` or an unusual engine setting, with an explanation and a fix."""
 
     what: str
     explanation: str
     fix: str = ""
-    """Empty if no fix is needed."""
+    """How to fix the setting; empty if no fix is needed."""
     serious: bool = True
     """True for warnings, false for notes."""
 
@@ -27,16 +29,16 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
         "traffic within a bridge bypasses iptables; published ports may fail from their own network",
         "sudo modprobe br_netfilter",
     ),
-    ("bridge-nf-call-ip6tables", "the same for IPv6", "sudo modprobe br_netfilter"),
+    ("bridge-nf-call-ip6tables", "IPv6 traffic within a bridge bypasses ip6tables", "sudo modprobe br_netfilter"),
     (
         "No swap limit",
         "memory limits do not include swap: containers may use all of it",
-        "start the kernel with swapaccount=1, or use cgroups v2",
+        "boot the kernel with swapaccount=1, or use cgroups v2",
     ),
     (
         "No memory limit",
         "memory limits of containers and services are ignored",
-        "start the kernel with cgroup_enable=memory",
+        "boot the kernel with cgroup_enable=memory",
     ),
     ("No pids limit", "limits on processes are ignored", "a kernel with CONFIG_CGROUP_PIDS"),
     ("No kernel memory limit", "limits on kernel memory are ignored; newer engines have none", ""),
@@ -54,23 +56,23 @@ _KNOWN: tuple[tuple[str, str, str], ...] = (
     ),
     (
         "API is accessible on",
-        "anyone who reaches that port is root on this machine",
-        "use TLS or ssh:// and remove tcp:// from the hosts",
+        "anyone who can reach that port has root on this host",
+        "use TLS or ssh:// and remove the tcp:// listener",
     ),
     ("Access to the remote API is equivalent to root", "", ""),
     (
         "storage-driver is deprecated",
-        "the next engine may not start with it",
+        "newer engines may not start with it",
         "move to overlay2 and pull the images again",
     ),
     (
         "storage driver is deprecated",
-        "the next engine may not start with it",
+        "newer engines may not start with it",
         "move to overlay2 and pull the images again",
     ),
     ("userspace storage driver", "slow, and not intended for production", "use overlay2"),
     ("d_type", "the file system does not support images properly", "recreate it with ftype=1"),
-    ("cgroup v1", "future engines will not support it", "start the system with cgroups v2"),
+    ("cgroup v1", "future engines will not support it", "boot the system with cgroups v2"),
     ("Running in rootless-mode without cgroups", "limits are ignored", "cgroups v2 with systemd delegation"),
 )
 
@@ -80,12 +82,12 @@ def unusual_settings(engine: EngineInfo) -> tuple[UnusualSetting, ...]:
     settings: list[UnusualSetting] = []
     reported = ""
     for text in engine.warnings:
-        what = text.strip().removeprefix("WARNING:").strip()
-        if not what:
+        message = text.strip().removeprefix("WARNING:").strip()
+        if not message:
             continue
-        explanation, fix = next(((m, e) for piece, m, e in _KNOWN if piece.lower() in what.lower()), ("", ""))
-        settings.append(UnusualSetting(what, explanation, fix))
-        reported += what.lower() + "\n"
+        explanation, fix = next(((m, e) for piece, m, e in _KNOWN if piece.lower() in message.lower()), ("", ""))
+        settings.append(UnusualSetting(message, explanation, fix))
+        reported += message.lower() + "\n"
     # From API 1.48 on the engine loads the module on demand, and these two fields are always false or absent.
     on_demand = bool(engine.api_version) and _number(engine.api_version) >= (1, 48)
     for piece, is_ok, warning in (
@@ -114,7 +116,7 @@ def _settings(engine: EngineInfo) -> list[UnusualSetting]:
         settings.append(
             UnusualSetting(
                 "live-restore is on",
-                "incompatible with a swarm: the engine refuses one or the other",
+                "incompatible with swarm mode: the engine does not allow both",
                 "set live-restore to false in daemon.json",
             )
         )
@@ -123,7 +125,7 @@ def _settings(engine: EngineInfo) -> list[UnusualSetting]:
         settings.append(
             UnusualSetting(
                 f"insecure registries: {', '.join(insecure)}",
-                "images from there are neither encrypted nor authenticated",
+                "pulls from them are neither encrypted nor authenticated",
                 "remove them from insecure-registries in daemon.json",
             )
         )
@@ -142,7 +144,9 @@ def _settings(engine: EngineInfo) -> list[UnusualSetting]:
         )
     if engine.cgroup_version == "1":
         settings.append(
-            UnusualSetting("cgroups v1", "newer engines and systems drop it", "start the system with cgroups v2", False)
+            UnusualSetting(
+                "cgroups v1", "newer engines and OSes drop support", "boot the system with cgroups v2", False
+            )
         )
     if engine.experimental:
         settings.append(

@@ -1,7 +1,8 @@
-"""The ``w`` page: why a task is pending, checked node by node, or why it is failing."""
+"""The "why" page (key ``w``): why a task is pending, checked node by node, or why it is failing."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from backends.model import Key, Kind, Node, Service, Task
@@ -24,12 +25,14 @@ from tui.text.span import Line, Span, line
 _TITLES = {"availability": "AVAIL"}
 #: Minimum and maximum width of a test's column.
 _MIN_TEST_WIDTH, _MAX_TEST_WIDTH = 5, 14
+#: Errors of a container that was created, but whose process never started.
+_NOT_STARTED = re.compile(r"starting container failed|OCI runtime create failed|failed to create (shim )?task")
 
 
 def why(key: Key, ctx: RenderContext, cells: int) -> Detail | None:
-    """Explains the problem of a service, task or node; ``None`` if the object is unknown.
+    """Builds the page that explains why a service or task is pending or failing, or why a node is unavailable.
 
-    The detail's ``command`` is the first suggested command.
+    Returns ``None`` if the object is unknown. The result's ``command`` is the main suggested docker command.
     """
     s = ctx.snapshot
     if key.kind is Kind.NODE and key.id in s.nodes:
@@ -50,7 +53,7 @@ def why(key: Key, ctx: RenderContext, cells: int) -> Detail | None:
             name = relations(s).task_name(task_) if task_ else service.name
             return _pending(name, placement, task_, ctx, cells)
         tasks = [t for t in listed_tasks(service, s) or () if t.failed]
-        return _failing(service.name, service, tasks, ctx, cells)
+        return _failing(service.name, service, tasks, ctx, cells, ctx.hint("^l"))
     return None
 
 
@@ -85,10 +88,10 @@ def _pending(name: str, placement: Placement, task: Task | None, ctx: RenderCont
     if scheduler_message:
         sheet.fact("swarm", scheduler_message)
     read = clock(ctx.snapshot.listed.get(Kind.NODE), ctx.now)
-    when = f" of {read}" if read else ""
-    sheet.fact("computed", f"here, from the spec, labels, reservations and networks{when}, not by the scheduler")
+    when = f" as of {read}" if read else ""
+    sheet.fact("computed", f"locally from the spec, labels, reservations and networks{when}, not by the scheduler")
     command = next((r.command for r in placement.remedies if r.command), "")
-    return Detail(f"Why is {name} pending", sheet.lines, sheet.lines[:6], command)
+    return Detail(f"Why {name} is pending", sheet.lines, sheet.lines[:6], command)
 
 
 def _as_sentence(text: str) -> str:
@@ -96,7 +99,10 @@ def _as_sentence(text: str) -> str:
 
 
 def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders a table of nodes against placement tests, or only the reasons if the columns do not fit."""
+    """Renders a table of which scheduling requirements, such as constraints, each node meets.
+
+    If the columns do not fit, only each node's reasons for being ineligible are shown.
+    """
     if not placement.nodes:
         return [line(("No nodes known.", "muted"))]
     names = max(6, min(18, max(width(v.node.name) for v in placement.nodes)))
@@ -131,7 +137,7 @@ def _verdict_row(verdict: NodeVerdict, names: int, sizes: Sequence[int], rest: i
         parts += [*fit(_mark(test, size), size), ("  ", "")]
     reasons = ", ".join(verdict.reasons)
     undecided = any(test.passed is None and test.text for test in verdict.tests)
-    verdict_text = line(("unknown", "muted")) if undecided else line(("can run it", "ok"))
+    verdict_text = line(("unknown", "muted")) if undecided else line(("eligible", "ok"))
     parts += fit(line((reasons, "")) if reasons else verdict_text, rest)
     return tuple(parts)
 
@@ -152,7 +158,7 @@ def _plain_table(placement: Placement, names: int, cells: int) -> list[Line]:
     for verdict in placement.nodes:
         good = verdict.fits
         mark = line((sym("check"), "ok")) if good else line((sym("fail"), "err"))
-        text = ("unknown" if placement.unknown else "can run it") if good else ", ".join(verdict.reasons)
+        text = ("unknown" if placement.unknown else "eligible") if good else ", ".join(verdict.reasons)
         rows.append(fit((*fit(line(verdict.node.name), names, cut="m"), ("  ", ""), *mark, (f" {text}", "")), cells))
     return rows
 
@@ -160,7 +166,9 @@ def _plain_table(placement: Placement, names: int, cells: int) -> list[Line]:
 # -- failing ------------------------------------------------------------------------------------------------
 
 
-def _failing(name: str, service: Service | None, tasks: Sequence[Task], ctx: RenderContext, cells: int) -> Detail:
+def _failing(
+    name: str, service: Service | None, tasks: Sequence[Task], ctx: RenderContext, cells: int, rollback_key: str = ""
+) -> Detail:
     sheet = Sheet(ctx, cells)
     errored = sorted((t for t in tasks if error_text(t)), key=state_time, reverse=True)
     health = services_health(ctx.snapshot, ctx.now).get(service.id) if service else None
@@ -173,7 +181,9 @@ def _failing(name: str, service: Service | None, tasks: Sequence[Task], ctx: Ren
             sheet.text(EXIT_LOOP_FIX)
         else:
             sheet.text("No failed tasks known; the swarm keeps only a few past tasks per slot.")
-        return Detail(f"Why {name}", sheet.lines, sheet.lines[:6], command_line("docker service ps --no-trunc", name))
+        return Detail(
+            f"Status of {name}", sheet.lines, sheet.lines[:6], command_line("docker service ps --no-trunc", name)
+        )
     newest = errored[0]
     if health is not None:
         sheet.text((f"{sym('fail')} ", "err"), _as_sentence(health.reason), hang=2)
@@ -187,8 +197,8 @@ def _failing(name: str, service: Service | None, tasks: Sequence[Task], ctx: Ren
     _failure_summary(sheet, errored)
     command = ""
     if service is not None:
-        command = _suggest_commands(sheet, service)
-    return Detail(f"Why does {name} fail", sheet.lines, sheet.lines[:6], command)
+        command = _suggest_commands(sheet, service, rollback_key, has_logs=any(map(_has_run, errored)))
+    return Detail(f"Why {name} is failing", sheet.lines, sheet.lines[:6], command)
 
 
 def _failure_summary(sheet: Sheet, errored: Sequence[Task]) -> None:
@@ -205,25 +215,32 @@ def _failure_summary(sheet: Sheet, errored: Sequence[Task]) -> None:
     sheet.fact("since", ago(min(state_time(t) for t in errored) or None, sheet.ctx.now))
 
 
-def _suggest_commands(sheet: Sheet, service: Service) -> str:
-    lines = [command_line("docker service logs --tail 50", service.name)]
+def _has_run(task: Task) -> bool:
+    return bool(task.container_id) and task.state != "rejected" and not _NOT_STARTED.search(error_text(task))
+
+
+def _suggest_commands(sheet: Sheet, service: Service, rollback_key: str, *, has_logs: bool) -> str:
+    lines = [command_line("docker service logs --tail 50", service.name)] if has_logs else []
+    rollback = ""
     if service.previous_image not in ("", service.image):
-        lines.append(command_line("docker service rollback", service.name))
+        rollback = command_line("docker service rollback", service.name)
+        lines.append(rollback)
     lines.append(command_line("docker service ps --no-trunc", service.name))
     sheet.head("To fix it")
     for index, text in enumerate(lines, 1):
-        remark = f"   back to {short_image(service.previous_image)}" if "rollback" in text else ""
-        sheet.text((f"{index}  ", "muted"), text, (remark, "muted"), hang=3)
-    return lines[0] if len(lines) < 3 else lines[1]
+        remark = f"   back to {short_image(service.previous_image)}" if text == rollback else ""
+        key = f" ({rollback_key})" if remark and rollback_key else ""
+        sheet.text((f"{index}  ", "muted"), text, (remark, "muted"), (key, "strong bold"), hang=3)
+    return rollback or lines[0]
 
 
 # -- nodes --------------------------------------------------------------------------------------------------
 
 
 _CHECKS = (
-    "check that the machine is up and answers",
-    "check that its engine runs: systemctl status docker",
-    "check that it reaches the managers: ports {managers}/tcp, 7946/tcp and udp, {data}/udp",
+    "check that the host is up and responding",
+    "check that its engine is running: systemctl status docker",
+    "check that it can reach the managers: ports {managers}/tcp, 7946/tcp and udp, {data}/udp",
 )
 
 
@@ -233,17 +250,17 @@ def _node(node: Node, ctx: RenderContext, cells: int) -> Detail:
     sheet.text(health_state(h.word), f"   {_as_sentence(h.reason)}" if h.reason else "", hang=2)
     if node.state != "ready":
         last = ago(node.updated, ctx.now)
-        sheet.fact("changed", last)
+        sheet.fact("updated", last)
         sheet.head("To fix it")
         s = ctx.snapshot
         managers = sorted({n.manager.port for n in s.nodes.values() if n.manager is not None}) or [2377]
         ports = {"managers": " or ".join(map(str, managers)), "data": s.swarm.data_path_port if s.swarm else 4789}
         for index, text in enumerate(_CHECKS, 1):
             sheet.text((f"{index}  ", "muted"), text.format_map(ports), hang=3)
-        sheet.head("Its tasks")
-        sheet.text("The swarm starts them on other nodes; data in local volumes stays on this node.")
+        sheet.head("Tasks")
+        sheet.text("The swarm reschedules them on other nodes; data in local volumes stays on this node.")
     elif node.availability != "active":
         sheet.head("To fix it")
         sheet.text(command_line("docker node update --availability active", node.name))
     verb = ("inspect", "--pretty") if node.availability == "active" else ("update", "--availability", "active")
-    return Detail(f"Why {node.name}", sheet.lines, sheet.lines[:6], command_line("docker node", *verb, node.name))
+    return Detail(f"Status of {node.name}", sheet.lines, sheet.lines[:6], command_line("docker node", *verb, node.name))

@@ -6,7 +6,7 @@ Everything here is pure (no Textual); ``tui.screens.form.page`` displays it. **T
 ``service/create.py`` is a good example. Only ``id``, ``verb``, ``title``, ``view``, ``button`` and ``essentials`` are
 required: the verb's other flags get fields automatically, with parsing, errors, completion and help from the flag
 table.
-2. Add it to ``tui.forms.registry.FORMS``, and to ``BY_WORDS`` for the docker command that prefills it.
+2. Add it to ``tui.forms.registry.FORMS``, and to ``BY_SUBCOMMAND`` for the docker command that prefills it.
 3. Open it from an ``ActionSpec`` in ``tui/actions/forms.py`` with ``context.ui.go(form_location("network-create"))``. A
 form for an object has that object as its scope: ``form_location(id, key)``. ``line=`` prefills it from a docker
 command.

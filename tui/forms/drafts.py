@@ -21,7 +21,7 @@ from tui.forms.spec import Values
 from tui.forms.values import cleaned
 
 DraftKey = tuple[str, str, tuple[Key, ...]]
-"""Context, form id, and the edited object."""
+"""Identifies a draft: the docker context, the form ID, and the keys of the edited object."""
 _FORMAT = 1
 #: Days after which an unused draft is deleted.
 _DAYS = 30
@@ -29,18 +29,21 @@ _DAYS = 30
 
 @dataclass(frozen=True, slots=True)
 class StoredDraft:
-    """The content of a draft's file."""
+    """The unsubmitted input of a form, as saved on disk."""
 
     when: float
-    """Seconds since the epoch."""
+    """When the draft was saved, in seconds since the epoch."""
     changed: Values
     """Values of the fields that were filled in or changed, with ``***`` in place of secrets."""
     as_before: Values
-    """Redacted initial values; their secrets are restored from the original."""
+    """The entries of ``changed`` that contain ``***`` but that the user did not edit.
+
+    When the draft is loaded, their secrets are restored from the object being edited.
+    """
 
     @property
     def redacted_fields(self) -> tuple[str, ...]:
-        """Fields in which a secret has to be typed again."""
+        """The names of the fields whose secret was not saved in the draft and must be typed again."""
         return tuple(
             name
             for name, texts in self.changed.items()
@@ -48,8 +51,11 @@ class StoredDraft:
         )
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
-        """Returns the form's values with the draft's values applied."""
-        fields, values = all_fields(form.spec), dict(form.values)
+        """Returns the field values with which to restore this draft in ``form``.
+
+        In an edit form, fields that the draft did not change keep their values. In a create form, they are left out.
+        """
+        fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
         for name, texts in self.changed.items():
             field = fields.get(name)
             if field is not None:
@@ -60,7 +66,7 @@ class StoredDraft:
 
 
 def draft_of(form: Form, when: float) -> StoredDraft:
-    """Returns the changed values of a form without their secrets."""
+    """Builds a draft from the values that the user changed in a form, with secrets replaced by ``***``."""
     fields, now, saved = all_fields(form.spec), form.values, cleaned(form.saved)
     entrypoint = " ".join(now.get("entrypoint", ()))
     changed: dict[str, tuple[str, ...]] = {}
@@ -81,10 +87,13 @@ def draft_of(form: Form, when: float) -> StoredDraft:
 
 
 class Drafts:
-    """A directory with one file per draft. Never raises; ``problem`` says why the last write failed."""
+    """Saves unsubmitted form input in a directory, one file per draft.
+
+    The methods never raise; ``problem`` holds the error message if the last save failed.
+    """
 
     def __init__(self, folder: Path | None) -> None:
-        """With ``None``, nothing is stored (demo, tests)."""
+        """If ``folder`` is ``None``, nothing is stored (demo, tests)."""
         self._folder = folder
         self.problem = ""
 
@@ -108,7 +117,7 @@ class Drafts:
             self.problem = f"{path.parent}: {error.strerror}"
 
     def read(self, key: DraftKey) -> StoredDraft | None:
-        """Reads a form's draft; ``None`` if it is missing or unreadable."""
+        """Loads a form's draft. Returns ``None`` if it is missing or unreadable."""
         path = self._path(key)
         if path is None:
             return None
@@ -117,7 +126,7 @@ class Drafts:
         return None
 
     def drop(self, key: DraftKey) -> None:
-        """Deletes a draft, and all expired ones."""
+        """Deletes a draft, along with all expired drafts."""
         path = self._path(key)
         if path is None:
             return

@@ -1,10 +1,11 @@
-"""Renders a form as lines: fields, sections, the equivalent docker command and the button. Pure."""
+"""Renders a form as styled lines: fields, sections, the equivalent docker command and the button. No I/O."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, Severity
@@ -18,7 +19,7 @@ from tui.forms.registry import sent_as
 from tui.frame.line_edit import LineEdit
 from tui.look.symbols import sym
 from tui.text.clean import clean
-from tui.text.fit import cut_line, fit, head, line_width, tail, width, wrap, wrap_line
+from tui.text.fit import cut_line, cut_text, fit, head, line_width, tail, width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
 
 #: Two assignments in one value (``A=1,B=2``, ``A=1 B=2``); long forms (``type=bind,…``) start in lower case.
@@ -26,6 +27,8 @@ _TWO_IN_ONE = re.compile(r"[A-Z_][A-Z0-9_]*=[^, ]*[, ][A-Z_][A-Z0-9_]*=").match
 
 #: Maximum number of visible suggestions.
 MAX_SUGGESTIONS = 6
+#: Cells that an overlong value keeps in an error message.
+_QUOTED_VALUE = 16
 #: Dots for a hidden value of any length.
 _DOTS = 12
 #: Visible lines of a multi-line field, normally and on a tall screen.
@@ -35,17 +38,17 @@ _SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", 
 
 @dataclass(frozen=True, slots=True)
 class FieldPosition:
-    """The first line of a field's row, for clicks."""
+    """The position of a field's row, for mapping clicks to fields."""
 
     line: int
     at: int
-    """Number of the field on the page."""
+    """Index of the field on the page."""
     row: int
 
 
 @dataclass(frozen=True, slots=True)
 class RenderedFields:
-    """A page of fields."""
+    """The rendered fields of one form page, with their positions for clicks and scrolling."""
 
     lines: tuple[Line, ...]
     positions: tuple[FieldPosition, ...]
@@ -61,7 +64,7 @@ class _Size:
 
     @property
     def cells(self) -> int:
-        """The whole width, with mark and gaps."""
+        """The width of a field's row in cells: the "changed" symbol, label, value, hint and gaps."""
         return 1 + self.label + 1 + self.value + 2 + self.verdict
 
 
@@ -74,7 +77,7 @@ def _size(form: Form, cells: int) -> _Size:
 
 
 def field_rows(form: Form, cells: int, *, roomy: bool) -> RenderedFields:
-    """Draws the visible page at a width; ``roomy`` leaves a blank line below each field."""
+    """Renders the fields of the form's current page. ``roomy`` adds a blank line below each field."""
     size = _size(form, cells)
     rows: list[Line] = [BLANK] if roomy else []
     positions: list[FieldPosition] = []
@@ -97,7 +100,7 @@ def field_rows(form: Form, cells: int, *, roomy: bool) -> RenderedFields:
 
 
 def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list[Line]]:
-    """Draws the rows of a field, each with its suggestions and error."""
+    """Yields the lines for each row of a field: the value, followed by any suggestions and error."""
     texts = form.rows_of(field)
     for number, text in enumerate(texts):
         focused = active and number == form.row
@@ -110,12 +113,12 @@ def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list
         if focused and form.suggestions is not None:
             rows += _suggestion_rows(form.suggestions, size)
         problem = _row_problem(form, field, number, texts)
-        rows += _finding_rows(problem, size, 2) if problem is not None else []
+        rows += _finding_rows(problem, field.syntax.split(text), size, 2) if problem is not None else []
         yield rows
 
 
 def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:
-    """Draws a multi-line field below its label: the numbered lines around the cursor."""
+    """Draws a multi-line field below its label, showing the lines around the cursor with line numbers."""
     edit = form.edit if active else LineEdit(form.rows_of(field)[0])
     texts = edit.text.split("\n")
     cursor_line = edit.text.count("\n", 0, edit.cursor)
@@ -137,7 +140,7 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
 
 
 def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) -> Diagnostic | None:
-    """Returns the error of one list value, when each value has its own row."""
+    """Returns the validation error for row ``number`` of a multi-value field that shows one value per row."""
     if field.shape is not Shape.LIST or not form.by_rows or not texts[number]:
         return None
     before = sum(len(field.syntax.split(text)) for text in texts[:number])
@@ -178,7 +181,7 @@ def _chosen(field: Field, text: str, focused: bool, cells: int, tint: str) -> Li
 
 
 def typed(edit: LineEdit, cells: int, style: str) -> Line:
-    """Draws a text being typed with its cursor, exactly ``cells`` wide."""
+    """Renders a text input with its cursor, exactly ``cells`` wide."""
     before, at, after = (clean(part) for part in edit.parts)
     room = max(2, cells - 1)
     left = tail(before, room)
@@ -196,12 +199,12 @@ def _verdict(form: Form, field: Field, active: bool, rows: int) -> Line:
         return verdict
     count = len(form.values.get(field.name, ()))
     if field.required and not count:
-        return (("needed", "muted"),)
+        return (("required", "muted"),)
     if active and not field.spec.fixed:
         if field.shape is Shape.SWITCH:
             return (("space toggles", "muted"),)
         if field.shape is Shape.CHOICE:
-            return ((f"← → of {len([c for c in form.choices(field) if c.text])}", "muted"),)
+            return ((f"← → {len([c for c in form.choices(field) if c.text])} choices", "muted"),)
     if field.shape is Shape.LIST and count > 1 and rows == 1:
         return ((f"{count} values", "muted"),)
     if active and field.shape is Shape.TEXT and field.flag is not None and field.flag.type.hint and not count:
@@ -224,10 +227,10 @@ def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
         name = fit(((_entry(candidate), f"{'strong bold' if selected else 'text'} {base}"),), names, cut="m")
         detail = fit(((candidate.detail, f"muted {base}"),), max(0, room - names))
         rows.append(line(pad, bar, *((t, s or base) for t, s in (*name, *detail))))
-    more = f"{len(items)} in all   " if len(items) > len(shown) else ""
+    more = f"{len(items)} total   " if len(items) > len(shown) else ""
     chosen = suggestions.chosen
-    tab = "tab next field" if chosen is None else "tab opens its form" if chosen.creates else "tab takes it"
-    rows.append(line(pad, (f" {more}↓ ↑ choose   {tab}   esc closes", "faint")))
+    tab = "tab next field" if chosen is None else "tab open its form" if chosen.creates else "tab accept"
+    rows.append(line(pad, (f" {more}↓ ↑ choose   {tab}   esc close", "faint")))
     return rows
 
 
@@ -236,7 +239,7 @@ def _entry(candidate: Candidate) -> str:
 
 
 def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:
-    """Draws the lines below a field: errors, the suggestion, the old value and help."""
+    """Draws the lines below a field: errors, a proposed replacement value, the value before editing, and help."""
     in_rows = {id(f) for (name, _), f in form.validation.rows.items() if name == field.name}
     if field.shape is not Shape.LIST or not form.by_rows:
         in_rows = set()
@@ -247,10 +250,10 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     rows: list[Line] = []
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
     for number, finding in enumerate(findings[:3]):
-        accept_hint = (key, f" takes {offer.label}") if offer is not None and number == 0 else None
-        rows += _finding_rows(finding, size, 3 if active else 1, accept_hint)
+        accept_hint = (key, f" use {offer.label}") if offer is not None and number == 0 else None
+        rows += _finding_rows(finding, form.values.get(field.name, ()), size, 3 if active else 1, accept_hint)
     if offer is not None and not findings:
-        rows += _text(size, f"{key} takes {offer.label}", "muted", 1)
+        rows += _text(size, f"{key} use {offer.label}", "muted", 1)
     if active and not findings and field.shape is Shape.LIST and any(map(_TWO_IN_ONE, form.values.get(field.name, ()))):
         rows += _text(size, "this is one value: separate two with a comma and a space", "muted", 2)
     if form.changed(field.name) and not field.spec.lines:
@@ -269,7 +272,19 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     return rows
 
 
-def _finding_rows(finding: Diagnostic, size: _Size, max_rows: int, offer: tuple[str, str] | None = None) -> list[Line]:
+def _shortened(message: str, values: Iterable[str], room: int) -> str:
+    """Truncates quoted values and overlong words in an error message, so that the reason stays visible."""
+    for value in values:
+        if width(value) > _QUOTED_VALUE and (start := message.find(value[:_QUOTED_VALUE])) >= 0:
+            # The message may quote only the start of the value.
+            end = start + sum(takewhile(bool, map(str.__eq__, value, message[start:])))
+            message = message[:start] + cut_text(value, _QUOTED_VALUE, "m") + message[end:].removeprefix("…")
+    return " ".join(cut_text(word, _QUOTED_VALUE, "m") if width(word) > room else word for word in message.split(" "))
+
+
+def _finding_rows(
+    finding: Diagnostic, values: Iterable[str], size: _Size, max_rows: int, offer: tuple[str, str] | None = None
+) -> list[Line]:
     symbol, style = _SEVERITY_STYLES[finding.severity]
     spans: list[Span] = [(f"{sym(symbol)} " if symbol else "", style), (finding.message.strip(), style)]
     if finding.instead:
@@ -279,7 +294,10 @@ def _finding_rows(finding: Diagnostic, size: _Size, max_rows: int, offer: tuple[
     room = max(20, size.value + 1 + size.verdict)
     rows = wrap_line(tuple(spans), room)
     if len(rows) > max_rows:
-        rows = [*rows[: max_rows - 1], cut_line(line(rows[max_rows - 1], " " * room), room)]
+        spans[1] = (_shortened(clean(spans[1][0]), map(clean, values), room - 2), style)
+        rows = wrap_line(tuple(spans), room)
+    if len(rows) > max_rows:
+        rows = [*rows[: max_rows - 1], cut_line(line(rows[max_rows - 1], " ", rows[max_rows], " " * room), room)]
     return [line(" " * (2 + size.label), row) for row in rows]
 
 
@@ -290,7 +308,7 @@ def _text(size: _Size, text: str, style: str, max_rows: int) -> list[Line]:
 
 
 def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Line]:
-    """Draws a field's help: its flag, the CLI's help text, its type and the API version."""
+    """Renders a form field's help: its docker flag, the CLI's help text, its type and minimum API version."""
     flag, about = field.flag, field.spec.about
     texts = []
     if flag is not None:
@@ -305,16 +323,18 @@ def about_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Li
     if about:
         texts.append((about, "muted"))
     if field.shape is Shape.LIST and not form.by_rows:
-        texts.append(('Separate values with a comma and a space; put a value that has them in "quotes".', "muted"))
+        texts.append(
+            ('Separate values with a comma and a space; if a value contains them, put it in "quotes".', "muted")
+        )
     elif field.shape is Shape.LIST:
-        texts.append(("One value per row; enter begins the next.", "muted"))
+        texts.append(("One value per row; enter starts a new row.", "muted"))
     pad = " " * indent
     return [line(pad, (row, style)) for text, style in texts for row in wrap(text, max(20, cells - indent))]
 
 
 def foot_row(form: Form) -> Line:
-    """Draws the legend below the fields."""
-    star = "* needed. " if any(field.required for field in form.group.fields) else ""
+    """Renders the note below a form's fields: what ``*`` means, and how to find the other docker flags."""
+    star = "* required. " if any(field.required for field in form.group.fields) else ""
     find, flags = form.keys.shown("form.find"), f"other flags of docker {sent_as(form.spec)}"
     rest = f"{find} finds the {flags}." if find else f"The sections have the {flags}."
     rest = rest if form.page == 0 and len(form.groups) > 1 else ""
@@ -322,7 +342,7 @@ def foot_row(form: Form) -> Line:
 
 
 def section_rows(form: Form, cells: int) -> list[Line]:
-    """Draws the list of sections with the count of values, changes or errors in each; keys below it."""
+    """Renders the section list, with each section's count of values, changes or errors, followed by key hints."""
     rows: list[Line] = [(("  SECTION", "muted"),)]
     for number, group in enumerate(form.groups):
         current = number == form.page
@@ -347,7 +367,7 @@ def section_rows(form: Form, cells: int) -> list[Line]:
 
 
 def _count(form: Form, group: FieldGroup) -> Line:
-    """Shows ``1 error``, ``◆ 2``, ``5 set``."""
+    """Formats the badge beside a form section's title: ``1 error``, ``◆ 2`` (changed fields) or ``5 set``."""
     names = {field.name for field in group.fields}
     errors = sum(1 for f in form.findings if f.flag in names and f.severity is Severity.ERROR)
     if errors:
@@ -374,7 +394,7 @@ def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
 
 
 def button_row(form: Form, mark: str, cells: int) -> Line:
-    """Draws the button with its effect, or the reason why it cannot be pressed."""
+    """Draws the submit button with a summary of its effect, or the reason why it is disabled."""
     focused = form.field is None and form.search is None
     blocked = form.validation.request is None or (form.spec.edits and not form.touched) or form.sending
     label = f"  {form.spec.button}{'…' if mark == 'production' and form.spec.edits else ''}  "
@@ -387,7 +407,7 @@ def button_row(form: Form, mark: str, cells: int) -> Line:
 
 def _state(form: Form) -> Line:
     if form.sending:
-        return line((f"{sym('changing')} ", "chg"), "asking the engine")
+        return line((f"{sym('changing')} ", "chg"), "waiting for the engine")
     if not form.ready:
         if form.gathered.problem:
             return bad(form.gathered.problem)
@@ -399,12 +419,12 @@ def _state(form: Form) -> Line:
         where = next((g.title for g in form.groups if errors[0].flag in {x.name for x in g.fields}), "")
         text = f"{sym('fail')} {plural(len(errors), 'error')}{f' in {where}' if where else ''}"
         return line(
-            (text, "err"), ("   ", ""), (form.keys.shown("form.error"), "strong bold"), (" goes to it", "muted")
+            (text, "err"), ("   ", ""), (form.keys.shown("form.error"), "strong bold"), (" go to error", "muted")
         )
     if form.validation.missing:
         labels = [all_fields(form.spec)[name].label for name in form.validation.missing]
         labels = [labels[0], *(label[:1].lower() + label[1:] for label in labels[1:])]
-        return ((f"{listing(labels)} {'is' if len(labels) == 1 else 'are'} needed.", "muted"),)
+        return ((f"{listing(labels)} {'is' if len(labels) == 1 else 'are'} required.", "muted"),)
     impact = form.spec.edit.impact(form.view) if form.spec.edit is not None else None
     if impact is not None:
         return impact
@@ -414,11 +434,11 @@ def _state(form: Form) -> Line:
         return line((text, "warn"), (f"; you can {form.spec.button.lower()} it anyway", "muted"))
     if form.spec.edits and not form.touched:
         return (("no changes", "muted"),)
-    return line((form.keys.shown("form.send"), "strong bold"), (f" {form.spec.button.lower()}s it", "muted"))
+    return line((form.keys.shown("form.send"), "strong bold"), (f" {form.spec.button.lower()}", "muted"))
 
 
 def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
-    """Returns the rows of the field search, and the index of the selected row."""
+    """Renders the form's "Find a field" search and its matches. Returns the rows and the selected row's index."""
     search = form.search
     rows: list[Line] = []
     if search is not None:

@@ -1,9 +1,8 @@
-"""Builds a form's fields and sections from the verb's arguments and flag table.
+"""Builds a form's fields and sections from the arguments and flags of its docker subcommand.
 
-A multi-value field shows its values as one text, separated by a comma and a space. CLI values contain commas (mounts,
-long-form ports), but rarely a comma followed by a space. In prose (``GREETING=Hello, world``) the rest belongs to the
-same value, so each field defines how a new value can start. Ambiguous values are double-quoted, with inner quotes
-doubled.
+A multi-value field shows its values as one string, separated by a comma and a space. CLI values contain commas (mounts,
+long-form ports), but rarely a comma followed by a space. Free text can (``GREETING=Hello, world``), so each field
+defines what the start of a new value looks like. Ambiguous values are double-quoted, with inner quotes doubled.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ _COMMA_SEPARATED = frozenset({"port", "network", "secret", "config"})
 
 @dataclass(frozen=True, slots=True)
 class ListItem:
-    """A list value and its span in the text, including quotes."""
+    """One value of a multi-value form field, with its start and end offsets in the field's text."""
 
     value: str
     start: int
@@ -61,23 +60,26 @@ class ListItem:
 
 @dataclass(frozen=True, slots=True)
 class ListSyntax:
-    """Joins several values into one text and splits them again."""
+    """Converts between the values of a multi-value form field and the comma-separated text that the user edits."""
 
     starts_value: Callable[[str], bool] = lambda _: True
-    """Whether the text after ``NAME=VALUE`` and a separator is a new value rather than a continuation."""
+    """Decides whether the text after ``NAME=VALUE, `` is a new value or still belongs to ``VALUE``."""
     commas: bool = False
-    """True where a bare comma separates values too, unless the text has a ``KEY=``."""
+    """Whether a comma without a space also separates values. Does not apply to text that contains ``KEY=``."""
 
     def join(self, values: Iterable[str]) -> str:
         """Joins values so that ``split`` returns them unchanged."""
         return SEPARATOR.join(self._quoted(value, first=number == 0) for number, value in enumerate(values))
 
     def split(self, text: str) -> tuple[str, ...]:
-        """Returns the values of a text without empty ones."""
+        """Splits ``text`` into values, dropping empty ones."""
         return tuple(item.value for item in self.items(text) if item.value)
 
     def items(self, text: str) -> tuple[ListItem, ...]:
-        """Returns the values with their spans, including empty ones, so that the cursor is always in one."""
+        """Splits a field's text into values with their offsets.
+
+        Empty values are included, so that every cursor position belongs to a value.
+        """
         items: list[ListItem] = []
         at, separator = 0, "," if self.commas and "=" not in text else SEPARATOR
         while True:
@@ -137,20 +139,20 @@ class Shape(Enum):
 
     TEXT = "text"
     SWITCH = "switch"
-    """Toggled with space."""
+    """An on/off field, toggled with the space bar."""
     CHOICE = "choice"
-    """``← →`` cycle through its choices."""
+    """One of a fixed set of options, selected with ``←`` and ``→``."""
     LIST = "list"
     """Several values."""
     LINES = "lines"
-    """A text of several lines."""
+    """Multi-line text."""
     WORDS = "words"
     """A command with its arguments, quoted as in a shell."""
 
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """A field of a form: a flag or an argument, with the form's additions."""
+    """A form field for one flag or positional argument of a docker subcommand."""
 
     name: str
     label: str
@@ -163,12 +165,12 @@ class Field:
 
     @property
     def help(self) -> str:
-        """The CLI's own help."""
+        """The docker CLI's help text."""
         return self.flag.help if self.flag is not None else ""
 
     @property
     def syntax(self) -> ListSyntax:
-        """How the field's values are separated."""
+        """The rules for splitting this field's text into multiple values."""
         if self.flag is None:
             return ListSyntax()
         pattern = _VALUE_PATTERNS.get(id(self.flag.type))
@@ -179,7 +181,7 @@ class Field:
 
 @dataclass(frozen=True, slots=True)
 class FieldGroup:
-    """A page of fields: the essentials or a section."""
+    """One page of a form: either the essential fields or a section such as "Update policy"."""
 
     title: str
     fields: tuple[Field, ...]
@@ -187,7 +189,7 @@ class FieldGroup:
 
 @lru_cache(maxsize=64)
 def groups_of(spec: FormSpec) -> tuple[FieldGroup, ...]:
-    """Returns the essentials, then one group for each section that has a field, in the order of ``Section``."""
+    """Returns the group of essential fields, then one group per non-empty section, in ``Section`` order."""
     return tuple(_groups(spec))
 
 
@@ -232,7 +234,10 @@ def _label_from_name(name: str) -> str:
 
 @lru_cache(maxsize=64)
 def arguments(spec: FormSpec) -> tuple[Field, ...]:
-    """Returns the fields for the verb's arguments, in order. A variadic tail (``[COMMAND] [ARG...]``) is one field."""
+    """Returns the form fields for the docker subcommand's positional arguments, in order.
+
+    A variadic tail such as ``[COMMAND] [ARG...]`` is one field.
+    """
     verb = spec.verb
     count = verb.min_args + 1 if verb.max_args is None else verb.max_args
     fields = []

@@ -1,4 +1,7 @@
-"""Form key handling: moving, choosing, typing. The page handles submit, copy and leave."""
+"""Handles key presses in a form: navigation, selection and typing.
+
+The keys that submit, copy or leave the form are handled by ``tui.screens.form.page``.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from tui.forms.model import Form
 
 
 def modes(form: Form) -> tuple[str, ...]:
-    """Returns the form's active key modes, most specific first."""
+    """Returns the names of the key binding sets that apply in the form's current state, most specific first."""
     if form.search is not None:
         return ("form.find",)
     active = []
@@ -58,7 +61,7 @@ HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
 
 
 def press(form: Form, key: str, character: str | None) -> bool:
-    """Handles a key for a form without a page; returns ``False`` if it is not handled."""
+    """Handles a key press in a form that is embedded in another screen. Returns ``False`` if it is not handled."""
     action = form.keys.find(key, modes(form))
     if action is None or action.id not in HANDLERS or (action.id == "form.changed" and not form.spec.edits):
         return type_key(form, key, character)
@@ -67,7 +70,7 @@ def press(form: Form, key: str, character: str | None) -> bool:
 
 
 def type_key(form: Form, key: str, character: str | None) -> bool:
-    """Edits the text or changes the choice; returns ``False`` if the key does neither."""
+    """Applies a key press to the focused field's text or selected option; returns ``False`` if it does not apply."""
     if form.search is not None:
         changed = form.search.key(key, character)
         if changed is not None:

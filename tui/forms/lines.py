@@ -8,37 +8,37 @@ from tui.text.span import Line, line
 
 
 def good(text: str) -> Line:
-    """Draws ``✓ free``."""
+    """Returns a success hint, such as ``✓ free``."""
     return ((f"{sym('check')} ", "ok"), (text, "muted"))
 
 
 def caution(text: str) -> Line:
-    """Draws ``▲ tunnel``."""
+    """Returns a warning hint, such as ``▲ tunnel``."""
     return ((f"{sym('look')} ", "warn"), (text, ""))
 
 
 def bad(text: str) -> Line:
-    """Draws ``✗ in use``."""
+    """Returns an error hint, such as ``✗ in use``."""
     return ((f"{sym('fail')} ", "err"), (text, "err"))
 
 
 def quiet(text: str) -> Line:
-    """Draws a muted text without a symbol."""
+    """Returns a muted hint without a symbol."""
     return ((text, "muted"),)
 
 
 def wrapped(text: str, cells: int, style: str = "muted", *, indent: int = 0, limit: int = 0) -> list[Line]:
-    """Draws a text as lines of one style; ``limit`` as in ``wrap``."""
+    """Wraps text into lines of one style. A non-zero ``limit`` is the maximum number of lines."""
     return [((" " * indent + row, style),) for row in wrap(text, max(10, cells - indent), limit=limit)]
 
 
 def heading(title: str, right: Line, cells: int) -> Line:
-    """Draws a heading with a text at its right end."""
+    """Returns a heading with right-aligned text."""
     room = max(len(title), cells - line_width(right))
     return line(*fit(((title, "strong bold"),), room), right)
 
 
 def pair(name: str, text: Line, cells: int, label: int = 12) -> Line:
-    """Draws a name and a text in two columns."""
+    """Returns a label and its value in two columns."""
     wide = max(label, min(18, cells // 3))
     return cut_line(line(*fit(((name, ""),), wide - 1, cut="m"), " ", text), cells)

@@ -1,7 +1,7 @@
-"""Three-way merge of a form with a concurrent change: original, current and the form's values.
+"""Three-way merge of the user's edits in a form with a change that someone else made to the same object.
 
 List values are matched by key (variables by name, ports by published port, mounts by target). One-sided changes are
-applied; the user resolves conflicts. Parts of the object without a field keep their current value.
+applied; the user resolves conflicts. Settings that have no form field keep their current value.
 """
 
 from __future__ import annotations
@@ -23,35 +23,41 @@ from tui.forms.validation import validate
 
 
 class Side(Enum):
-    """The side whose value is used."""
+    """Whose value wins in a merge: the concurrent change's (theirs), the user's (yours), or both."""
 
     THEIRS = "theirs"
     YOURS = "yours"
     BOTH = "both"
-    """Keep theirs, and add yours under another key (a port on the next free number)."""
+    """Resolves a conflict by keeping both values; the user's is moved, for example to the next free port."""
 
 
 @dataclass(frozen=True, slots=True)
 class MergeRow:
-    """A value that differs between the sides; empty on a side that lacks it."""
+    """One setting in a three-way merge of a form: its original, concurrently changed and user-entered values.
+
+    A value is empty if that version lacks the setting.
+    """
 
     field: str
     key: str
-    """The key in a list; empty for a field with one value."""
+    """Identifies the item in a multi-value field, such as a variable's name; empty for a single-value field."""
     base: tuple[str, ...]
     theirs: tuple[str, ...]
     yours: tuple[str, ...]
     renamed: str = ""
-    """Yours under a free key; empty where there is none."""
+    """The user's port mapping, moved to a free port. Used to resolve a conflict by keeping both mappings.
+
+    Empty if that is not possible.
+    """
 
     @property
     def conflict(self) -> bool:
-        """True if both sides changed it, each to another value."""
+        """True if the user and the concurrent change both changed this setting, to different values."""
         return self.base != self.theirs and self.base != self.yours and self.theirs != self.yours
 
     @property
     def default(self) -> Side | None:
-        """The side chosen automatically; ``None`` for a conflict."""
+        """The side (yours or theirs) that changed this setting and so wins the merge; ``None`` for a conflict."""
         if self.conflict:
             return None
         return Side.YOURS if self.base == self.theirs else Side.THEIRS
@@ -59,11 +65,11 @@ class MergeRow:
 
 @dataclass(frozen=True, slots=True)
 class EditMerge:
-    """The merge of a form with a concurrent change of its object."""
+    """A three-way merge of an edit form with a change that someone else made to the same object meanwhile."""
 
     form: Form
     now: Original
-    """The object as it is now."""
+    """The object's current state."""
     rows: tuple[MergeRow, ...]
     """All differing values, conflicts first."""
 
@@ -81,7 +87,10 @@ class EditMerge:
 
 
 def merge(form: Form, outcome: Outcome) -> EditMerge | None:
-    """Merges a form after a version conflict; ``None`` if it cannot be merged."""
+    """Merges an edit form with the object's current state, after the engine rejected the update as outdated.
+
+    Returns ``None`` if the form does not support merging or the current state is unknown.
+    """
     original, edit = form.gathered.original, form.spec.edit
     if edit is None or edit.rebase is None or original is None or outcome.retry is None:
         return None
@@ -92,7 +101,10 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
 
 
 def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]) -> tuple[MergeRow, ...]:
-    """Returns all differing values, conflicts first. ``lists`` are the fields with several values."""
+    """Compares three versions of a form's values and returns a row per differing setting, conflicts first.
+
+    ``lists`` names the multi-value fields, which are compared item by item.
+    """
     rows: list[MergeRow] = []
     published = _published(theirs)
     for name in dict.fromkeys((*theirs, *yours, *base)):
@@ -121,7 +133,10 @@ def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]
 
 
 def merged(theirs: Values, rows: Sequence[MergeRow], choices: Mapping[int, Side]) -> dict[str, tuple[str, ...]]:
-    """Applies your values to theirs, row by row; theirs wins an unresolved conflict."""
+    """Returns the merged form values: ``theirs``, with the user's value in each row where the user's side wins.
+
+    ``choices`` holds the user's decisions by row index. In an undecided conflict, ``theirs`` wins.
+    """
     values = {name: tuple(texts) for name, texts in theirs.items()}
     for number, row in enumerate(rows):
         side = choices.get(number) or row.default or Side.THEIRS
@@ -164,7 +179,10 @@ _KEYS: Mapping[str, Callable[[str], str]] = {**KEYS, "log-opt": before_equals, "
 
 
 def _keyed(name: str, texts: Sequence[str]) -> dict[str, str] | None:
-    """Values by key; ``None`` where a key is missing or ambiguous."""
+    """Indexes the values of the multi-value field ``name`` by their identifying part, such as a variable's name.
+
+    Returns ``None`` if a value cannot be parsed or two values have the same key.
+    """
     key: Callable[[str], str] = _KEYS.get(name, str)
     try:
         by_key = {key(text): text for text in texts}
@@ -184,7 +202,7 @@ def _published(values: Values) -> set[int]:
 
 
 def _on_free_port(name: str, yours: Sequence[str], published: set[int]) -> str:
-    """Returns your port moved to the next published port that is free on their side."""
+    """Returns the user's port mapping, moved to the next port that is not in ``published``."""
     if name != "publish" or not yours:
         return ""
     try:

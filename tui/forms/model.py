@@ -1,4 +1,4 @@
-"""State of a form being filled in: values, cursor, completion and errors. Pure except for ``new_form``."""
+"""State of a form being filled in: values, cursor, completion and errors. No I/O except through ``new_form``."""
 
 from __future__ import annotations
 
@@ -51,13 +51,13 @@ _CLOSED = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Suggestions:
-    """The open list below a field."""
+    """The open suggestion list below a field."""
 
     items: tuple[Candidate, ...]
     replaces: ListItem
     """The part of the text that the chosen candidate replaces."""
     at: int = -1
-    """Index of the selected candidate; with -1, ``tab`` goes to the next field."""
+    """Index of the selected suggestion, or -1 if none is selected, in which case Tab moves to the next field."""
 
     @property
     def chosen(self) -> Candidate | None:
@@ -72,7 +72,7 @@ class Suggestions:
 
 
 class Form:
-    """A form being filled in. The caller updates ``ctx`` as the cluster changes; ``validation`` follows."""
+    """A form being filled in. The caller updates ``ctx`` as the cluster changes, and ``validation`` is recomputed."""
 
     def __init__(
         self, spec: FormSpec, ctx: RenderContext, completion: CompletionContext, environment: CommandEnvironment
@@ -83,24 +83,25 @@ class Form:
         """The current key bindings, for texts that mention them."""
         self.gathered = Gathered()
         self.ready = spec.gather is None
-        """True once the engine has responded."""
+        """True once ``spec.gather`` has loaded the form's data, or if there is nothing to load."""
         self.sending = False
         self.object_name = ""
-        """Name of the form's object, which may be removed while the form is open."""
+        """Name of the object being edited, remembered because it may be removed while the form is open."""
         self.draft_since = 0.0
         """When the form was saved as a draft; 0 for a new form."""
         self.rebased = 0
-        """Number of automatic rebases after concurrent changes."""
+        """How often the edit was automatically reapplied to a newer version of the object, after concurrent changes."""
         self.page = self.at = self.row = 0
-        """Indices of the group, the field (one past the last is the button) and the value."""
+        """Indices of the current group, field and list value. The index after the last field selects the button."""
         self.edit = LineEdit()
         self._span = 0
-        """Number of values in the row being typed; 0 before anything is typed in it."""
+        """Number of list values that the text of the current row splits into; 0 until the user types in that row."""
         self.suggestions: Suggestions | None = None
         self._suggest: bool | None = None
-        """Requested suggestions: ``True`` even for empty text, ``False`` only for typed text, ``None`` for none."""
+        """When to suggest: ``True`` always, ``False`` only once text is typed, ``None`` never."""
         self.to_create: Candidate | None = None
-        """A chosen suggestion that does not exist yet: the page opens the form that creates it."""
+        """The "create …" suggestion that the user accepted, if any. Tells the screen to open the form for that object.
+        """
         self.only_changed = False
         self.about = False
         """True while the field's help is shown below it."""
@@ -108,8 +109,9 @@ class Form:
         """The field search input, while it is open."""
         self.search_at = 0
         self.refused: Diagnostic | None = None
-        """The engine's last error, until its field is changed."""
-        self._raw: dict[str, tuple[str, ...]] = {}
+        """The error with which the engine rejected the last submit. Cleared when the affected field changes."""
+        self._defaults = {name: texts for name, texts in spec.defaults(ctx.snapshot).items() if name not in spec.hidden}
+        self._raw: dict[str, tuple[str, ...]] = dict(self._defaults)
         self._undo: list[dict[str, tuple[str, ...]]] = []
         self._validation: tuple[object, Validation] | None = None
         if spec.first and not self.ready:  # route typing to that field even while the form loads
@@ -120,7 +122,7 @@ class Form:
 
     @property
     def values(self) -> dict[str, tuple[str, ...]]:
-        """The values without empty ones."""
+        """The field values, excluding empty ones."""
         return cleaned(self._raw)
 
     @property
@@ -131,12 +133,12 @@ class Form:
 
     @property
     def initial_values(self) -> Values:
-        """The original values, or those that a create form was prefilled with."""
-        return self.saved or self.gathered.values or {}
+        """The values that the form started with: the edited object's, or a create form's prefilled or default ones."""
+        return self.saved or self.gathered.values or self._defaults
 
     @property
     def touched(self) -> bool:
-        """True once anything was filled in or changed."""
+        """True if the user has filled in or changed any field."""
         return self.values != cleaned(self.initial_values)
 
     def changed(self, name: str) -> bool:
@@ -145,11 +147,11 @@ class Form:
 
     @property
     def values_before_fill(self) -> Values:
-        """The values that the last ``fill`` replaced."""
-        return cleaned(self._undo[-1]) if self._undo else {}
+        """The values that were overwritten by the last ``fill``, such as a pasted command; empty if there were none."""
+        return cleaned(self._undo[-1]) if self._undo and self._undo[-1] != self._defaults else {}
 
     def fill(self, values: Mapping[str, Sequence[str]], *, undo: bool = True) -> None:
-        """Replaces all values; ``^z`` restores the old ones."""
+        """Replaces the values of all fields. With ``undo``, the user can restore the old ones with Ctrl+Z."""
         if undo and self._raw:
             self._undo.append(dict(self._raw))
         self._raw = cleaned({name: tuple(texts) for name, texts in values.items()})
@@ -157,7 +159,7 @@ class Form:
         self._enter()
 
     def fill_request(self, request: Request) -> None:
-        """Replaces all values by those of a request of the form's verb."""
+        """Fills the form from ``request``, which must be for the same docker subcommand as the form."""
         self.fill(values_of(self.spec, request))
 
     def load(self, gathered: Gathered) -> None:
@@ -174,7 +176,7 @@ class Form:
             self.go(self.spec.first)
 
     def rebase(self, original: Original, values: Values) -> None:
-        """Continues an edit on top of the object's current version."""
+        """Fills in ``values``, and from now on detects changes against ``original``, a newer version of the object."""
         self.fill(values)
         self.gathered = replace(self.gathered, original=original)
 
@@ -189,9 +191,9 @@ class Form:
             self._enter(-1)
 
     def reset_field(self) -> None:
-        """Resets the field to its original value; if it already has it, undoes the last ``fill``."""
+        """Resets the field to its original value. If the field is unchanged, undoes the last ``fill`` instead."""
         field = self.field
-        old = self.saved.get(field.name, ()) if field is not None else ()
+        old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
         if field is not None and self.values.get(field.name, ()) != tuple(old) and (self.spec.edits or not self._undo):
             self.set(field.name, old)
         elif self._undo:
@@ -202,7 +204,7 @@ class Form:
 
     @property
     def validation(self) -> Validation:
-        """The request and its errors, cached per form state."""
+        """The request built from the current values, and its errors. Cached until the form changes."""
         field = self.field
         focused = field.name if field is not None else ""
         key = (self.values, self.ctx.snapshot, self.gathered, focused)
@@ -217,17 +219,17 @@ class Form:
 
     @property
     def view(self) -> FormView:
-        """The view passed to the spec's callbacks."""
+        """A read-only view of the form's state, which is passed to the callbacks of its ``FormSpec``."""
         return self.validation.view
 
     @property
     def findings(self) -> tuple[Diagnostic, ...]:
-        """All errors, warnings and notes, the engine's refusal first."""
+        """All errors, warnings and notes on the form. If the engine rejected the last submit, its error comes first."""
         findings = self.validation.view.findings
         return (self.refused, *findings) if self.refused is not None else findings
 
     def refuse(self, message: str, flag: str, instead: str = "") -> None:
-        """Shows the engine's error at its field and goes there."""
+        """Shows the engine's error at the affected field and focuses that field."""
         name = field_name(flag, all_fields(self.spec))
         self.refused = Diagnostic(message, name, Severity.ERROR, instead)
         if name:
@@ -238,7 +240,7 @@ class Form:
             self.refused = None
 
     def next_error(self) -> bool:
-        """Goes to the next field with an error; ``False`` where there is none."""
+        """Focuses the next field with an error. Returns ``False`` if there is none."""
         order = list(all_fields(self.spec))
         bad = {f.flag for f in self.findings if f.flag and f.severity is Severity.ERROR}
         current = order.index(self.field.name) if self.field is not None else -1
@@ -248,7 +250,7 @@ class Form:
 
     @property
     def groups(self) -> tuple[FieldGroup, ...]:
-        """The pages; a single one while only changed fields are shown."""
+        """The form's pages; a single page when only changed fields are shown."""
         if self.only_changed:
             fields = tuple(field for field in all_fields(self.spec).values() if self.changed(field.name))
             return (FieldGroup("Only changed", fields),)
@@ -268,17 +270,20 @@ class Form:
 
     @property
     def frozen(self) -> str:
-        """Why the field at the cursor cannot be changed; empty where it can."""
+        """The reason the focused field is read-only; empty if it is editable."""
         field = self.field
         return field.spec.fixed if field is not None else ""
 
     @property
     def by_rows(self) -> bool:
-        """True if each value of a list has its own row."""
+        """True if multi-value fields show one value per row, as they do everywhere but on the form's first page."""
         return self.page > 0 or self.only_changed
 
     def rows_of(self, field: Field) -> tuple[str, ...]:
-        """Texts of a field's rows: one, or one for each value and, at the cursor, an empty one."""
+        """Returns the text of each screen row of a field.
+
+        A multi-value field has one row per value if ``by_rows`` is set, plus an empty row while it has the focus.
+        """
         raw = self._raw.get(field.name, ())
         if field.shape is not Shape.LIST:
             return (raw[0] if raw else "",)
@@ -292,11 +297,11 @@ class Form:
 
     @property
     def text_field(self) -> Field | None:
-        """The field for a text of several lines."""
+        """The form's multi-line text field, if any."""
         return next((field for field in all_fields(self.spec).values() if field.spec.lines), None)
 
     def go(self, name: str, row: int = -1) -> bool:
-        """Goes to a field by name, preferring the visible page."""
+        """Focuses a field by name, preferring the visible page."""
         for page in (self.page, *range(len(self.groups))):
             names = [field.name for field in self.groups[min(page, len(self.groups) - 1)].fields]
             if name in names:
@@ -310,7 +315,7 @@ class Form:
         return False
 
     def switch_page(self, by: int) -> None:
-        """Goes to another page."""
+        """Moves ``by`` pages forward or back."""
         self._leave()
         self.only_changed = False
         self.page = (self.page + by) % len(self.groups)
@@ -318,18 +323,18 @@ class Form:
         self._enter()
 
     def open_page(self, number: int) -> None:
-        """Goes to a page by its number."""
+        """Opens a page by index."""
         if 0 <= number < len(self.groups):
             self.switch_page(number - self.page)
 
     def focus(self, at: int, row: int = 0) -> None:
-        """Goes to a field of the page by its number; one past the last is the button."""
+        """Focuses a field of the page by index. The index after the last field selects the button."""
         self._leave()
         self.at = max(0, min(at, len(self.group.fields)))
         self._enter(row)
 
     def move(self, by: int, *, rows: bool = False) -> None:
-        """Goes to the next or previous field, wrapping around; ``rows`` stops at each value of a list."""
+        """Focuses the next or previous field, wrapping around. With ``rows``, also stops at each value of a list."""
         field = self.field
         if rows and field is not None and field.shape is Shape.LINES and (edit := self.edit.to_line(by)) is not None:
             self.edit = edit
@@ -349,7 +354,7 @@ class Form:
             self.move(1, rows=True)
 
     def toggle_only_changed(self) -> None:
-        """Shows only changed fields, or all."""
+        """Toggles between showing all fields and only the changed ones."""
         name = self.field.name if self.field is not None else ""
         self._leave()
         self.only_changed = not self.only_changed
@@ -359,7 +364,7 @@ class Form:
             self._enter()
 
     def _leave(self) -> None:
-        """Drops empty values of the field that the cursor leaves."""
+        """Drops empty values from the field that loses the focus."""
         field = self.field
         if field is not None and field.name in self._raw:
             texts = tuple(text for text in self._raw[field.name] if text)
@@ -370,7 +375,7 @@ class Form:
         self.about = False
 
     def _enter(self, row: int = 0) -> None:
-        """Starts editing the text at the cursor."""
+        """Loads the focused field's text into the line editor; ``row`` selects the value of a multi-value field."""
         self.close_list()
         self._span = 0
         self.at = min(self.at, len(self.group.fields))
@@ -385,7 +390,7 @@ class Form:
     # Typing
 
     def type(self, edit: LineEdit, *, open_list: bool = True) -> None:
-        """Replaces the text at the cursor."""
+        """Applies an edit to the focused field's text."""
         field = self.field
         if field is None or self.frozen or (len(edit.text) > MAX_FIELD_LENGTH and not field.spec.lines):
             return
@@ -427,13 +432,13 @@ class Form:
     # Suggestions
 
     def _item(self, field: Field) -> ListItem:
-        """Finds the value at the cursor."""
+        """Returns the value under the cursor in a multi-value field, or the whole text of any other field."""
         if field.shape is Shape.LIST:
             return field.syntax.item_at(self.edit.text, self.edit.cursor)
         return ListItem(self.edit.text, 0, len(self.edit.text))
 
     def list_all(self) -> bool:
-        """Opens the suggestions, even for an empty text; ``False`` where there are none."""
+        """Opens the suggestions, even if nothing is typed. Returns ``False`` if there are none."""
         if not self.frozen:
             self._open_list(even_empty=True)
         return self.suggestions is not None
@@ -488,7 +493,7 @@ class Form:
         return True
 
     def accept_created(self, candidate: Candidate, name: str) -> None:
-        """Accepts a suggestion whose object has just been created, under its final name."""
+        """Inserts the name of an object that the user has just created from a "create" suggestion."""
         field = self.field
         if field is not None:
             self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))
@@ -500,14 +505,15 @@ class Form:
 
     @property
     def offer(self) -> FieldOffer | None:
-        """The suggested value at the cursor."""
+        """The replacement value that the focused field proposes, such as a free port, if any."""
         field = self.field
         return field.spec.offer(self.view) if field is not None else None
 
     def accept_offer(self) -> bool:
-        """Accepts the selected or first suggestion of an open list, or else the offer, or else opens the list.
+        """Accepts the selected (or first) completion if the completion list is open.
 
-        Returns ``False`` if none of these is possible.
+        Otherwise accepts the value that the field proposes (``offer``) or, if there is none, opens the list. Returns
+        ``False`` if none of these is possible.
         """
         if self.suggestions is not None:
             if self.suggestions.chosen is None:
@@ -523,7 +529,7 @@ class Form:
     # Choices
 
     def choices(self, field: Field) -> tuple[Candidate, ...]:
-        """Returns the values of a choice; an empty text is the default."""
+        """Returns the options of a choice field. The option with empty text is the default."""
         if field.spec.choices is not None:
             return tuple(field.spec.choices(self.view))
         flag = field.flag
@@ -536,7 +542,8 @@ class Form:
             return
         now = self._raw.get(field.name, ("",))[0]
         if field.shape is Shape.SWITCH:
-            self.set(field.name, () if now == "true" else ("true",))
+            opposite = "false" if field.flag is not None and field.flag.default == "true" else "true"
+            self.set(field.name, () if now == opposite else (opposite,))
             return
         texts = [one.text for one in self.choices(field)]
         if not now and "" not in texts and field.flag is not None and field.flag.default in texts:
@@ -599,12 +606,15 @@ def new_form(spec: FormSpec, ctx: RenderContext, engine: Engine, keys: ModeKeys)
 
 
 def _read_small_file(path: str) -> bytes:
-    """Reads a small regular file; raises ``OSError`` for others: a path being typed may name a pipe or a disk."""
+    """Reads a small regular file.
+
+    Raises ``OSError`` for any other file, since a partly typed path may refer to a pipe or a block device.
+    """
     fd = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     try:
         info = os.fstat(fd)
         if not stat.S_ISREG(info.st_mode):
-            raise OSError(0, "is no regular file")
+            raise OSError(0, "is not a regular file")
         if info.st_size > _LARGEST_FILE:
             raise OSError(0, "is larger than 1 MiB")
         return os.read(fd, _LARGEST_FILE)

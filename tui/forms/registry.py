@@ -1,4 +1,4 @@
-"""All forms by id; each is imported when it is first opened."""
+"""Registry of forms by ID. Each form is imported when it is first opened."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ FORMS: dict[str, str] = {
     "secret-create": "tui.forms.data.create:SECRET",
     "secret-next": "tui.forms.data.next:SECRET",
 }
-#: Form ID by the noun and verb of a docker command.
-BY_WORDS: dict[tuple[str, ...], str] = {
+#: Form IDs by docker subcommand, such as ``("network", "create")``.
+BY_SUBCOMMAND: dict[tuple[str, ...], str] = {
     ("network", "create"): "network-create",
     ("network", "connect"): "network-connect",
     ("volume", "create"): "volume-create",
@@ -51,27 +51,28 @@ BY_WORDS: dict[tuple[str, ...], str] = {
 
 
 def form(form_id: str) -> FormSpec:
-    """Finds a form by id; raises ``LookupError`` for an unknown one."""
+    """Imports and returns the definition of a form; raises ``LookupError`` for an unknown ID."""
     module, _, name = FORMS[form_id].partition(":")
     spec: FormSpec = getattr(import_module(module), name)
     return spec
 
 
 def sent_as(spec: FormSpec) -> str:
-    """Returns the command that a form sends: ``service update``, even though its fields come from ``service
-    create``.
+    """Returns the docker subcommand that submitting a form runs, such as ``service update``.
+
+    This can differ from ``spec.verb``: the service edit form takes its fields from ``service create``.
     """
-    words = next((words for words, form_id in BY_WORDS.items() if form_id == spec.id), ())
+    words = next((words for words, form_id in BY_SUBCOMMAND.items() if form_id == spec.id), ())
     verb = verb_named(*words)
     return verb.short_name if verb is not None else spec.verb.short_name
 
 
 def form_location(form_id: str, key: Key | None = None, line: str = "") -> Location:
-    """Returns the location of a form; ``line`` is a docker command that prefills it."""
+    """Returns the navigation target that opens a form for the object ``key``, prefilled from the command ``line``."""
     return Location("form", (key,) if key is not None else (), argument=f"{form_id} {line}".strip())
 
 
 def split_argument(location: Location) -> tuple[str, str]:
-    """Returns (form ID, docker command) of a form's location."""
+    """Returns the form ID and the docker command that prefills the form, from a location built by ``form_location``."""
     name, _, line = location.argument.partition(" ")
     return name, line

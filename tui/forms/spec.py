@@ -1,4 +1,4 @@
-"""Form declarations, and the view that their callbacks receive."""
+"""Classes that declare a form (``FormSpec``) and hold its current state (``FormView``)."""
 
 from __future__ import annotations
 
@@ -31,47 +31,47 @@ Values = Mapping[str, tuple[str, ...]]
 
 @dataclass(frozen=True, slots=True)
 class Original:
-    """The edited object as it was read."""
+    """The state of the Docker object being edited, as it was when the form opened."""
 
     name: str
     values: Values = field(default_factory=dict)
-    """Field values as read."""
+    """The original field values."""
     base: Any = None
-    """The object itself, from which the update is built."""
+    """The edited object, from which the update request is built."""
     version: int = 0
     note: str = ""
-    """Shown below the fields."""
+    """A note shown below the fields."""
     spec: Any = None
-    """The stored spec, if concurrent changes should be detected."""
+    """The object's spec when the form opened, used to detect concurrent changes; ``None`` disables the detection."""
 
 
 @dataclass(frozen=True, slots=True)
 class Gathered:
-    """Data that ``FormSpec.gather`` read from the engine; unknown parts stay empty."""
+    """Data that ``FormSpec.gather`` fetched from the engine. Unknown values are left empty."""
 
     routes: Sequence[SubnetRoute] = ()
     addresses: Sequence[tuple[str, str]] = ()
-    """(address, interface) of the engine's machine."""
+    """The (address, interface) pairs of the engine's host."""
     extra: Any = None
     """Form-specific data."""
     original: Original | None = None
     """The edited object, whose values prefill the fields."""
     values: Values | None = None
-    """Initial values of a form that creates something."""
+    """Initial values of a create form."""
     note: str = ""
-    """Shown below the fields."""
+    """A note shown below the fields."""
     problem: str = ""
     """Error message if the engine could not be queried."""
 
 
 @dataclass(frozen=True, slots=True)
 class FieldOffer:
-    """A suggested value, accepted with ``^o``."""
+    """A value suggested for a form field, which the user can accept with ``ctrl+o``."""
 
     label: str
-    """``8002``, shown as ``^o use 8002``."""
+    """Display text, such as ``8002`` in ``^o use 8002``."""
     values: tuple[str, ...]
-    """All values of the field afterwards."""
+    """The field's values after the offer is accepted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,35 +84,33 @@ class FormView:
     completion: CompletionContext
     gathered: Gathered = Gathered()
     focused: str = ""
-    """The field with the cursor."""
+    """Name of the focused field."""
     environment: CommandEnvironment = field(default_factory=lambda: CommandEnvironment(environ={}))
     request: Request | None = None
-    """The request so far, without invalid values; ``None`` if none can be built."""
+    """The request built from the valid field values; ``None`` if no request can be built."""
     findings: tuple[Diagnostic, ...] = ()
     memo: dict[str, Any] = field(default_factory=dict, compare=False, repr=False)
     """Cache for ``once``; each view has its own."""
 
     @property
     def snapshot(self) -> Snapshot:
-        """The cluster as seen by the target engine."""
+        """The cluster's state as seen by the engine that will receive the form's request."""
         snapshot: Snapshot = self.once("snapshot", lambda: self.spec.engine.snapshot(self))
         return snapshot
 
     @property
     def original(self) -> Original | None:
-        """The edited object as it was read."""
         return self.gathered.original
 
     def text(self, name: str) -> str:
-        """Returns the last value of a field; empty if it has none."""
+        """Returns a field's text; empty if it has none. For a field with several entries, returns the final entry."""
         return self.values.get(name, ("",))[-1]
 
     def list(self, name: str) -> tuple[str, ...]:
-        """Returns all values of a field."""
         return self.values.get(name, ())
 
     def errors(self, name: str) -> tuple[Diagnostic, ...]:
-        """Returns a field's findings, most severe first."""
+        """Returns the errors and warnings of field ``name``, most severe first."""
         return tuple(finding for finding in self.findings if finding.flag == name)
 
     def is_valid(self, name: str) -> bool:
@@ -120,7 +118,7 @@ class FormView:
         return bool(self.list(name)) and not any(f.severity is Severity.ERROR for f in self.errors(name))
 
     def once(self, name: str, make: Callable[[], Any]) -> Any:
-        """Computes a result once for this view."""
+        """Calls ``make`` and caches the result under ``name`` for this view."""
         if name not in self.memo:
             self.memo[name] = make()
         return self.memo[name]
@@ -131,36 +129,38 @@ Verdict = Callable[[FormView], Line | None]
 
 
 def no_line(_: FormView) -> None:
-    """Shows nothing."""
+    """The default hint callback, which shows nothing."""
     return
 
 
 @dataclass(frozen=True, slots=True)
 class FieldSpec:
-    """A form's customisation of one field; everything else comes from the flag table."""
+    """Per-form overrides for one field. All other field properties come from the flag's definition."""
 
     label: str = ""
     """Defaults to a label derived from the flag's name."""
     about: str = ""
-    """Extra help, shown after the flag's own."""
+    """Extra help, shown after the flag's help text."""
     verdict: Verdict = no_line
-    """Right of the value: ``✓ free``."""
+    """Returns the hint shown to the right of the value, such as ``✓ free``."""
     below: Verdict = no_line
     offer: Callable[[FormView], FieldOffer | None] = no_line
     suggest: Callable[[FormView, str], Sequence[Candidate]] | None = None
-    """Completions for the typed text, replacing the flag's own."""
+    """Returns completions for the typed text, overriding the flag's completions."""
     choices: Callable[[FormView], Sequence[Candidate]] | None = None
-    """Fixed choices, selected with ``← →``, replacing the flag's own."""
+    """Returns fixed choices, selected with ``← →``, overriding the flag's choices."""
     fixed: str = ""
     """Why the field is read-only; empty if it is editable."""
     required: bool = True
-    """False for a required argument that another field can replace."""
+    """False if the argument, although required by the command, can be supplied through another field."""
     placeholder: str = ""
-    """Substitute for an empty argument during validation."""
+    """The value used in place of this positional argument while its field is empty, so that the rest of the form can be
+    validated.
+    """
     lines: bool = False
     """True for multi-line text, which can also be opened in the user's editor."""
     section: Section = Section.BASIC
-    """The section of an argument that is not essential."""
+    """The section in which a positional argument appears if it is not on the first page."""
 
 
 def _same_values(values: Values) -> Values:
@@ -177,17 +177,17 @@ def _same_finding(_: FormView, finding: Diagnostic) -> Diagnostic:
 
 @dataclass(frozen=True, slots=True)
 class ExtraFields:
-    """Fields without a flag of the verb, whose values are written into other flags."""
+    """Form fields that have no docker flag of their own, such as ``mtu``, which is passed through ``--opt``."""
 
     flags: tuple[Flag, ...] = ()
     to_flags: Callable[[Values], Values] = _same_values
-    """Field values as values of the verb's flags (``mtu`` goes into ``opt``)."""
+    """Converts field values to flag values; for example, ``mtu`` goes into ``opt``."""
     from_flags: Callable[[Values], Values] = _same_values
-    """The reverse, for a docker command that fills the form."""
+    """The inverse of ``to_flags``, used when a docker command prefills the form."""
     locate: Callable[[FormView, Diagnostic], Diagnostic] = _same_finding
-    """Moves a finding from the flag to the extra field that its value came from."""
+    """Reassigns an error or warning about a docker flag to the form field that supplied the flag's value."""
     into: Callable[[Values, Request], Request] = _same_request
-    """Adds values that have no flag to the request."""
+    """Returns the request extended with the field values that no flag can express."""
 
 
 def _seen_from_node(view: FormView) -> Snapshot:
@@ -196,12 +196,12 @@ def _seen_from_node(view: FormView) -> Snapshot:
 
 @dataclass(frozen=True, slots=True)
 class TargetEngine:
-    """The engine that receives the request, which may be on another node."""
+    """Callbacks that identify the Docker engine, possibly on another node, that receives a form's request."""
 
     node: Callable[[FormView], str] = lambda _: ""
-    """Node ID; empty for the engine that the program is connected to."""
+    """Returns the engine's node ID; empty for the engine that dnet-tui is connected to."""
     snapshot: Callable[[FormView], Snapshot] = _seen_from_node
-    """The cluster as that engine sees it."""
+    """Returns the cluster state as seen by the target engine."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -209,17 +209,18 @@ class Editing:
     """Callbacks of a form that edits an existing object."""
 
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]]
-    """The update that turns the original into the fields' values."""
+    """Builds the update request from the differences between the original object and the current field values."""
     specs: Callable[[FormView, Request], tuple[Any, Any] | None] | None = None
-    """(spec before, spec after), for checks; ``None`` while one of them is unknown."""
+    """Returns the edited object's Docker spec before and after the edit, for validation; ``None`` if either is unknown.
+    """
     impact: Verdict = no_line
-    """Effect shown beside the button: ``3 tasks restart``."""
+    """Returns the effect shown beside the submit button, such as ``3 tasks restart``."""
     fill: Callable[[FormView, Request], Values | str] | None = None
-    """Field values after a pasted update line, or why it does not apply."""
+    """Returns the field values after applying a pasted update command, or an error message."""
     key_of: Callable[[Request, Snapshot], Key | None] | None = None
-    """The object that such a line names."""
+    """Returns the key of the object that a pasted update command refers to."""
     rebase: Callable[[FormView, Any, int], Original] | None = None
-    """Rebuilds the original from the current (spec, version) after a concurrent change."""
+    """Returns a new ``Original`` from the object's current spec and version, after a concurrent change."""
 
 
 def _no_side(_: FormView, cells: int) -> Sequence[Line]:
@@ -236,54 +237,62 @@ def _no_findings(_: FormView) -> Sequence[Diagnostic]:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class FormSpec:
-    """Declaration of a verb's form; compared by identity."""
+    """Declares the form for one Docker command. Instances are compared by identity."""
 
     id: str
-    """``service-create``: the argument of its location."""
+    """Form ID, such as ``service-create``. Used as ``Location.argument`` to open the form."""
     verb: AnyVerb
     title: str
-    """The last breadcrumb: ``new service``."""
+    """The last part of the breadcrumb, such as ``new service``."""
     view: str
-    """The list it belongs to: ``services``."""
+    """The list view that the form belongs to, such as ``services``."""
     button: str
-    """``Create``."""
+    """Label of the submit button, such as ``Create``."""
     essentials: tuple[str, ...]
     """Fields of the first page, in order. Must include all required arguments."""
     fields: Mapping[str, FieldSpec] = field(default_factory=dict)
     sections: Mapping[Section, str] = field(default_factory=dict)
     """Overrides for section titles."""
     hidden: frozenset[str] = frozenset()
-    """Flags without a field."""
+    """Flags that get no field."""
     first: str = ""
-    """The field with the cursor when the form opens; empty: the first one."""
+    """The field focused when the form opens; defaults to the first field."""
+    defaults: Callable[[Snapshot], Values] = lambda _: {}
+    """Returns the initial values of a new form. They are discarded if a docker command prefills the form, so that the
+    command keeps docker's defaults.
+    """
     extra: ExtraFields = ExtraFields()
     engine: TargetEngine = TargetEngine()
     side: Callable[[FormView, int], Sequence[Line]] = _no_side
-    """Draws the side panel at a width in cells."""
+    """Renders the side panel, given its width in cells."""
     checks: Callable[[FormView], Sequence[Diagnostic]] = _no_findings
-    """Findings in addition to those of ``backends.change.plan``."""
+    """Returns errors and warnings specific to this form, in addition to those of ``backends.change.plan``."""
     compiled: Callable[[Any, CommandEnvironment], object] = lambda *_: None
-    """Compiles the request as far as possible without an engine.
+    """Validates the form's request by converting it to its Docker API representation, as far as is possible without an
+    engine.
 
-    Raises ``BadCommand`` with all errors; the checks alone would report only the first.
+    Raises ``BadCommand`` with all errors, whereas the form's other checks would report only the first.
     """
     gather: Callable[[Cluster, tuple[Key, ...]], Awaitable[Gathered]] | None = None
     """Queries the engine when the form opens. May raise ``BackendError``."""
     done: Callable[[FormView, Outcome], Location] | None = None
-    """The location to open afterwards; defaults to the object in ``view``."""
+    """Returns the location to open after a successful submit. By default, the object is selected in the ``view`` list.
+    """
     follow_up: Callable[[FormView], Request | None] = _no_follow_up
-    """A change to plan and confirm after this one has succeeded."""
+    """Returns a request to plan and confirm after the form's own request has succeeded, or ``None``."""
     editor: bool = False
-    """True if the user's editor opens first, with the form's text."""
+    """Whether the form's multi-line field opens in the user's editor as soon as the form has loaded."""
     edit: Editing | None = None
-    """Set where the form changes an existing object."""
+    """Set if the form edits an existing object."""
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]] | None = None
-    """Builds the final request, for a create form that sends more than the fields' request."""
+    """Builds the final request, for create forms that send more than the request built from the fields."""
     for_cluster: Callable[[FormSpec, Snapshot], FormSpec] = lambda spec, _: spec
     """Adds fields that depend on the cluster when the form opens, such as one per node."""
 
     async def gathered(self, cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-        """Runs ``gather``; errors are returned in ``Gathered.problem``."""
+        """Runs the ``gather`` callback, which fetches the form's data. A ``BackendError`` is returned as
+        ``Gathered.problem``.
+        """
         assert self.gather is not None
         try:
             return await self.gather(cluster, scope)
@@ -292,10 +301,9 @@ class FormSpec:
 
     @property
     def edits(self) -> bool:
-        """True for a form that changes an existing object."""
         return self.edit is not None
 
     @property
     def key_of(self) -> Callable[[Request, Snapshot], Key | None] | None:
-        """Finds the object that a docker command names; ``None`` for forms that create one."""
+        """The function that finds the object a docker command refers to; ``None`` for create forms."""
         return self.edit.key_of if self.edit is not None else None

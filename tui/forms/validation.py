@@ -1,18 +1,18 @@
-"""Validates a form while it is typed, field by field."""
+"""Validates a form field by field as the user types."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from backends.change.cli.environment import newer
+from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.pflags import value_error
 from backends.change.cli.secrets import HIDDEN
 from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic
 from backends.change.line import render
 from backends.change.plan import check
-from backends.change.request import Request, Several
+from backends.change.request import Request, RequestSequence
 from tui.forms.fields import Field, Shape, all_fields
 from tui.forms.spec import FormView, Values
 from tui.forms.values import BuildResult, build
@@ -23,10 +23,11 @@ _ROUNDS = 6
 
 @dataclass(frozen=True, slots=True)
 class Validation:
-    """The request of a form and its errors."""
+    """Result of validating a form: the request and any errors."""
 
     view: FormView
-    """The validated view with its request and findings, whose flags are field names."""
+    """The form's state, including its request, errors and warnings. In each error or warning, ``flag`` is a field name.
+    """
     request: Request | None
     """The request to send; ``None`` while there are errors."""
     line: str
@@ -34,16 +35,15 @@ class Validation:
     missing: tuple[str, ...]
     """Required fields that are empty."""
     rows: Mapping[tuple[str, int], Diagnostic]
-    """Errors of single list values, by (field, index of the value)."""
+    """Errors in individual items of list fields, keyed by (field name, item index)."""
 
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
-        """Findings that block submitting the form."""
+        """The validation errors that block submitting the form. Warnings are excluded."""
         return tuple(f for f in self.view.findings if f.severity is Severity.ERROR)
 
 
 def validate(view: FormView) -> Validation:
-    """Validates the values of a view."""
     spec, fields = view.spec, all_fields(view.spec)
     rows = {(name, number): finding for name, number, finding in _bad_values(view, fields)}
     diagnostics = list(rows.values())
@@ -71,7 +71,7 @@ def validate(view: FormView) -> Validation:
                 sent, refused = None, update
             else:
                 sent = update
-                checked = checked if isinstance(update, Several) else update
+                checked = checked if isinstance(update, RequestSequence) else update
         if not refused:
             diagnostics += _checked(view, checked, whole, fields)
     diagnostics += [_at_field(finding, fields) for finding in spec.checks(view)]
@@ -87,7 +87,6 @@ def validate(view: FormView) -> Validation:
 
 
 def _compile_errors(view: FormView, request: Request | None) -> tuple[FlagError, ...]:
-    """Returns the errors of compiling a request."""
     try:
         view.spec.compiled(request, view.environment)
     except BadCommand as refused:
@@ -102,9 +101,9 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
         flag = field.flag if field is not None else None
         if field is None or flag is None:
             continue
-        if newer(flag.since, version):
+        if requires_newer_api(flag.since, version):
             message = f'"--{name}" requires API version {flag.since}, but the Docker daemon API version is {version}'
-            yield name, -1, Diagnostic(message, name, Severity.ERROR, "leave it out, or use a newer engine")
+            yield name, -1, Diagnostic(message, name, Severity.ERROR, "remove it, or use a newer engine")
             continue
         for number, text in enumerate(texts):
             problem = value_error(flag, text) or _not_a_choice(field, text)
@@ -117,7 +116,7 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
 
 
 def _short(problem: FlagError, spelled: str) -> str:
-    """Drops the flag from the reason: the field shows it."""
+    """Removes the flag name from an error message, since the message is shown at that flag's field."""
     marker = f'for "{spelled}" flag: '
     _, found, reason = problem.message.partition(marker)
     if not found:
@@ -134,7 +133,7 @@ def _not_a_choice(field: Field, text: str) -> FlagError | None:
 
 
 def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, tuple[str, ...]]:
-    """Returns the values without some fields; an edit form resets those to their original values."""
+    """Returns ``values`` as if the user had not touched the fields in ``names``."""
     reset = set(names)
     remaining = {name: texts for name, texts in values.items() if name not in reset}
     if view.original is not None:
@@ -143,7 +142,9 @@ def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, 
 
 
 def _checked(view: FormView, request: Request, whole: BuildResult, fields: Mapping[str, Field]) -> list[Diagnostic]:
-    """Returns the findings of ``backends.change.plan``, except those about placeholders."""
+    """Returns the errors and warnings that ``backends.change.plan`` finds in a request, except those about required
+    arguments that are still empty.
+    """
     before = after = None
     if view.spec.edit is not None and view.spec.edit.specs is not None and view.request is not None:
         specs = view.spec.edit.specs(view, view.request)
@@ -176,7 +177,9 @@ def field_name(flag: str, fields: Mapping[str, Field]) -> str:
 
 
 def _line(request: Request | None, whole: BuildResult, fields: Mapping[str, Field]) -> str:
-    """Renders the docker command without secrets; empty arguments appear as in the CLI's usage."""
+    """Renders the request as a docker command with secrets masked. An empty argument appears as its name, such as
+    ``IMAGE``.
+    """
     if request is None:
         return ""
     text = render(request)

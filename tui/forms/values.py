@@ -1,4 +1,4 @@
-"""Converts field values to a request and back, using the verb's own parsers."""
+"""Converts field values to a request and back, using the Docker command's argument parsers."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.forms.spec import FormSpec, Values
 
 @dataclass(frozen=True, slots=True)
 class BuildResult:
-    """A request, or the errors that prevent one."""
+    """The request built from a form's field values, or the errors that prevent building it."""
 
     request: Request | None
     errors: tuple[FlagError, ...] = ()
@@ -28,7 +28,7 @@ class BuildResult:
 
 
 def build(spec: FormSpec, values: Values) -> BuildResult:
-    """Builds the verb's request from field values. Flag values are included as typed, even if invalid."""
+    """Builds the docker command that a form's fields describe. Option values are copied verbatim, even if invalid."""
     args: list[str] = []
     missing: set[str] = set()
     flag_values = spec.extra.to_flags(values)
@@ -54,7 +54,7 @@ def build(spec: FormSpec, values: Values) -> BuildResult:
 
 
 def values_of(spec: FormSpec, request: Request) -> dict[str, tuple[str, ...]]:
-    """Returns the field values of a request of the form's verb."""
+    """Converts a request to field values; the inverse of ``build``."""
     values: dict[str, tuple[str, ...]] = dict(request.options.items)
     rest = list(request.arguments)
     for field in arguments(spec):
@@ -68,18 +68,19 @@ def values_of(spec: FormSpec, request: Request) -> dict[str, tuple[str, ...]]:
 
 @dataclass(frozen=True, slots=True)
 class PastedCommand:
-    """A pasted docker command."""
+    """The result of parsing a docker command that was pasted into a form."""
 
     words: tuple[str, ...]
-    """``("service", "create")``."""
+    """The subcommand words, such as ``("service", "create")``."""
     request: Request | None
     errors: tuple[FlagError, ...] = ()
 
 
 def pasted_line(text: str, environment: CommandEnvironment | None = None) -> PastedCommand | None:
-    """Parses pasted text as a mutating docker command, valid or not; ``None`` for any other text.
+    """Parses pasted text as a docker command that changes something, such as ``docker service create``.
 
-    The word ``docker`` is required, because a field value can start with any word.
+    An invalid command is returned with its errors; any other text gives ``None``. The word ``docker`` is required,
+    because a field value can start with any word.
     """
     words = first_command(text)
     whole = docker_words(words)
@@ -92,6 +93,6 @@ def pasted_line(text: str, environment: CommandEnvironment | None = None) -> Pas
 
 
 def cleaned(values: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
-    """Returns the values without empty ones and empty fields."""
+    """Drops empty values, and fields that have no values left."""
     non_empty = {name: tuple(text for text in texts if text) for name, texts in values.items()}
     return {name: texts for name, texts in non_empty.items() if texts}

@@ -1,11 +1,11 @@
-"""The permanent bars: header, tab bar with the status message, and footer. Each is redrawn only when it changes."""
+"""The header, the tab bar with its status message, and the footer. Each is redrawn only when it changes."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from backends.model import Kind, Snapshot
-from backends.state.projects import is_plain
+from backends.state.projects import is_standalone
 from tui.actions.keys.footer import footer
 from tui.actions.views import VIEWS
 from tui.bridge import Frame
@@ -17,6 +17,7 @@ from tui.look.symbols import sym
 from tui.screens.protocol import ScreenUi
 from tui.tables.spec import RenderContext
 from tui.text.bar import BarItem
+from tui.text.fit import line_width
 from tui.text.span import Line, line
 from tui.widgets.bar import Bar
 
@@ -39,13 +40,12 @@ class Chrome:
         self._seen_events = 0
 
     def update(self, ctx: RenderContext) -> None:
-        """Redraws all bars."""
         self._header(ctx)
         self._tabs()
         self.footer()
 
     def frame(self, frame: Frame) -> None:
-        """Updates the header and the footer if the frame's changes may affect them."""
+        """Redraws the header and the footer if the cluster changes in ``frame`` may affect them."""
         changes = frame.changes
         if changes is None or changes.links or changes.kinds or changes.events:
             self._header(frame.ctx)
@@ -53,13 +53,13 @@ class Chrome:
             self.footer()
 
     def tick(self, ctx: RenderContext) -> bool:
-        """Updates the timers in the header. Returns whether they need further ticks."""
+        """Updates the elapsed and retry times in the header. Returns ``True`` while the engine is not connected."""
         state = states.state_of(ctx.snapshot)
         self._header(ctx)
         return state in (ScreenState.CONNECTING, ScreenState.STALE, ScreenState.UNREACHABLE, ScreenState.DENIED)
 
     def clear(self) -> None:
-        """Resets all state for a new session."""
+        """Resets the header's counts and the status message, when the app switches to another cluster connection."""
         self._tally = Tally()
         self._status = ()
         self._seen_events = 0
@@ -83,6 +83,8 @@ class Chrome:
     def show_status(self, text: str, *, done: bool = True) -> None:
         """Shows a message at the right of the tab bar for a few seconds, with a check mark if ``done``."""
         self._status = line((f" {sym('check')} " if done else " ", "ok"), (text, "strong bold" if done else ""), " ")
+        if not text:
+            self._status = ()
         self._draw_status()
         if self._timer is not None:
             self._timer.stop()
@@ -105,12 +107,12 @@ class Chrome:
         if place.view == "form" and not place.scope:
             active = _list_of(place.argument)
         right = [BarItem(self._status)] if self._status else []
-        self.tab_bar.show(tab_items(active, screen.size.width), right)
+        self.tab_bar.show(tab_items(active, screen.size.width, line_width(self._status)), right)
 
     # Footer
 
     def footer(self) -> None:
-        """Shows the key hints of the focused pane, or the line being typed."""
+        """Draws the footer: the ``:`` command line if it is open, otherwise the key hints of whatever has the focus."""
         screen = self._screen
         if screen.command.is_open:
             screen.command.show_line(self.footer_bar)
@@ -132,29 +134,35 @@ class Chrome:
         first: Line = ()
         if states.state_of(screen.ctx.snapshot) is ScreenState.STALE:
             # The reconnect key comes first; the other keys keep working on cached data.
-            first = line(" ", titles.keys((screen.keymap.key("refresh"), "try now")), "  ")
+            first = line(" ", titles.keys((screen.keymap.key("refresh"), "retry now")), "  ")
             width -= sum(len(text) for text, _ in first)
         row = footer(screen.keymap, context, width, kind=kind, pane=page.pane)
         self.footer_bar.show(_clickable((*first, *row)), base="on_surf")
 
 
 def _tab_of(view: str, outer: Kind | None) -> str:
-    """Returns the tab to highlight. For a drill-down or a page, that is the tab it was opened from."""
+    """Returns the tab to highlight for a view.
+
+    If the user drilled into an object of kind ``outer``, such as a service to see its tasks, returns the tab for that
+    kind.
+    """
     if outer is not None and f"{outer.value}s" in VIEWS:
         return f"{outer.value}s"
     return "topology" if view == "traffic" else view
 
 
 def _list_of(form: str) -> str:
-    """Returns the tab of a create form: networks for ``network-create``, nodes for swarm forms."""
+    """Returns the tab to highlight while a form is open, such as ``networks`` for ``network-create``; ``nodes`` by
+    default.
+    """
     noun = form.partition("-")[0]
     return f"{noun}s" if f"{noun}s" in VIEWS else "nodes"
 
 
 def only_kind(view: str, snapshot: Snapshot) -> Kind | None:
-    """Returns the kind of a view's rows, or ``None`` if they are mixed."""
+    """Returns the kind of object that a view lists, or ``None`` if it does not list exactly one kind."""
     if view == "stacks":
-        return Kind.PROJECT if is_plain(snapshot) else Kind.STACK
+        return Kind.PROJECT if is_standalone(snapshot) else Kind.STACK
     kinds = VIEWS[view].kinds if view in VIEWS else frozenset()
     return next(iter(kinds)) if len(kinds) == 1 else None
 

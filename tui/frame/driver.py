@@ -1,4 +1,4 @@
-"""Terminal driver that keeps the skeleton on screen until the app paints over it, and sends only changed cells."""
+"""Textual terminal driver that sends only changed cells, and keeps the startup screen until the app paints over it."""
 
 from __future__ import annotations
 
@@ -36,27 +36,33 @@ _HARMLESS = ("\x1b]", "\x1bP", "\x07", "\x1b[?", "\x1b[>")
 
 
 class FrameDriver(HandoverDriver):
-    """Writes only the parts of a frame that the terminal does not already show.
+    """Terminal driver that writes only the cells that differ from what the terminal already shows.
 
-    Does not enter the alternate screen a second time, which would clear the skeleton.
+    It does not enter the alternate screen a second time, which would clear the placeholder screen drawn at startup.
     """
 
     left = False
-    """Whether the last screen switch written was the one that leaves the alternate screen."""
+    """Whether the driver has left the alternate screen and not re-entered it."""
     _entered = False
     _supports_sync = False
     """Whether the terminal supports synchronized output."""
 
     held = False
-    """Whether frames are dropped, so that the first paint stays until the app's own frame is complete."""
+    """Whether the app's output is being discarded. This keeps the startup screen visible until the app's first frame is
+    complete.
+    """
     _revealing = False
 
     rate = float("inf")
-    """Link throughput in bytes per second. Frames that arrive faster are merged, so that few queue up."""
+    """Connection throughput in bytes per second. Frames produced faster than this are merged to keep the output queue
+    short.
+    """
     behind = False
-    """Whether frames are waiting for SSH to deliver earlier ones, so that the terminal lags behind the app."""
+    """Whether the terminal lags behind the app because SSH has not yet delivered earlier frames."""
     _free_at = _batch_until = 0.0
-    """Time until which the link is busy, and deadline for a new page to finish painting."""
+    """Two deadlines: when the terminal connection will have sent its queued output, and when to stop merging the frames
+    of a newly opened page.
+    """
     _next: asyncio.TimerHandle | None = None
 
     @cached_property
@@ -73,9 +79,9 @@ class FrameDriver(HandoverDriver):
         return BusyIndicator(super().write)
 
     def send_message(self, message: Message) -> None:
-        """Posts a message to the app from any thread, and watches for a key's effect.
+        """Posts a message to the app from any thread, and notifies the busy indicator of keys and pastes.
 
-        Textual's implementation creates a task and two futures per message.
+        Overridden because Textual's implementation creates a task and two futures per message.
         """
         if isinstance(message, (Key, Paste)) and not self.held:
             self._working.on_key()
@@ -100,7 +106,10 @@ class FrameDriver(HandoverDriver):
             paint_row(self._app.screen, 0)
 
     def reveal(self, over_first_paint: bool) -> None:
-        """Ends ``held``. With ``over_first_paint``, nothing is erased before the next frame."""
+        """Starts writing the app's frames, which are discarded during startup.
+
+        With ``over_first_paint``, the next frame is drawn over the startup screen without erasing it first.
+        """
         self.held, self._revealing = False, over_first_paint
 
     def batch_frames(self) -> None:
@@ -109,15 +118,15 @@ class FrameDriver(HandoverDriver):
             self._batch_until = self._loop.time() + _MAX_BATCH_TIME
 
     def write(self, data: str) -> None:
-        """Writes the changed part of a frame, and any other data unchanged.
+        """Writes ``data`` to the terminal. For a frame, only the changed cells are written.
 
-        The first switch to the alternate screen is dropped.
+        The first switch to the alternate screen is skipped.
         """
         if data in (_SYNC_START, _SYNC_END):
             self._supports_sync = True
         elif _FRAME.match(data):
             if not self.held:
-                self.memory.note(data, 0 if self._revealing else self._app.size.height)
+                self.memory.add_frame(data, 0 if self._revealing else self._app.size.height)
                 self._revealing = False
                 if self.memory.whole:
                     self.batch_frames()
@@ -133,7 +142,7 @@ class FrameDriver(HandoverDriver):
             super().write(data)
 
     def _send(self) -> None:
-        """Sends the pending frames, or reschedules itself for when they may be due."""
+        """Sends the pending frames, or reschedules itself if they are not due yet."""
         self._next, now = None, self._loop.time()
         if self.left:
             return
@@ -151,7 +160,11 @@ class FrameDriver(HandoverDriver):
             super().write(_SYNC_START + new + _SYNC_END if self._supports_sync else new)
 
     def start_application_mode(self) -> None:
-        """Also handles a window that was resized and restored unnoticed: the terminal may have truncated its rows."""
+        """Starts application mode and installs a resize handler.
+
+        The handler is needed because the terminal may truncate its rows if the window shrinks and grows back before the
+        app notices.
+        """
         super().start_application_mode()
         app_handler = signal.getsignal(signal.SIGWINCH)
 
@@ -168,6 +181,6 @@ class FrameDriver(HandoverDriver):
             self._repaint()
 
     def resume_application_mode(self) -> None:
-        """Invalidates the screen memory, since another program has drawn on the terminal."""
+        """Resumes the app and clears the cached screen contents, since another program has drawn on the terminal."""
         self.memory.forget()
         super().resume_application_mode()

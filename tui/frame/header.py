@@ -1,4 +1,4 @@
-"""Content of the header (context, quorum, problem counts, connection status) and of the tab bar. Pure."""
+"""Pure functions that build the header (context, quorum, problem counts, connection status) and the tab bar."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ from tui.frame.states import ScreenState, state_of
 from tui.frame.tally import Counts, by_class
 from tui.look.symbols import sym
 from tui.tables.spec import RenderContext
-from tui.text.ago import duration, plural
+from tui.text.ago import duration, ordinal, plural
 from tui.text.bar import BarItem
+from tui.text.fit import line_width
 from tui.text.span import Line, Span, line
 
 if TYPE_CHECKING:
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 
 #: Minimum width at which the header uses words instead of only symbols and numbers.
 WIDE_HEADER = 140
+#: Lowest drop order of the counts that report a problem.
+_PROBLEM = 5
 _SYMBOLS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
 
 
@@ -42,7 +45,7 @@ class Header(Struct, frozen=True):
     left: tuple[BarItem, ...]
     right: tuple[BarItem, ...]
     base: str
-    """Background style: ``on_prodbar`` in a context marked as production."""
+    """Name of the header's background style: ``on_prodbar`` in a production context, otherwise ``on_surf``."""
 
 
 def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width: int, *, events: str = "") -> Header:
@@ -62,24 +65,28 @@ def header(ctx: RenderContext, session: Session | Banner, counts: Counts, width:
     else:
         left.append(BarItem(_connection_problem(ctx, session, state)))
     base = "on_prodbar" if session.mark == "production" else "on_surf"
-    right = [*_pending_items(ctx, wide), BarItem(line(" ", connection_status(ctx, session, state), " "))]
+    status = BarItem(line(" ", connection_status(ctx, session, state), " "))
+    right = [*_pending_items(ctx, wide), status]
+    essential = [item for item in (*left, *right) if not 0 < item.drop < _PROBLEM]
+    if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
+        right = [*_pending_items(ctx, wide, short=True), status]
     return Header(tuple(left), tuple(right), base)
 
 
-def _pending_items(ctx: RenderContext, wide: bool) -> list[BarItem]:
-    """Returns the items for pending joins, confirmations and logins, and the ``ssh 5 of 7`` counter."""
+def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> list[BarItem]:
+    """Returns the header items for pending node joins, confirmations and logins, and the count of connected nodes
+    (``ssh 5 of 7``).
+    """
     out: list[BarItem] = []
     if ctx.joining:
-        what = f"join of {ctx.joining[0]} pending" if wide and len(ctx.joining) == 1 else "join pending"
-        out.append(BarItem(line((f" {sym('look')} {what}", "warn bold"), ("  :join", "strong bold"), "  ")))
-    logins, key = logins_waiting(ctx), ctx.hint("A")
-    count = logins + len(ctx.pending_confirmations)
-    if count:
-        what = plural(count, "question" if ctx.pending_confirmations else "login")
-        if count == 1 and ctx.pending_confirmations and wide:
-            what = ctx.pending_confirmations[0]
-        text = f"{what} wait{'s' if count == 1 else ''}" if wide else what
-        hint: Line = ((f"  {key}", "strong bold"), (" opens" if wide else "", "muted"))
+        label = f"join of {ctx.joining[0]} pending" if wide and len(ctx.joining) == 1 else "join pending"
+        out.append(BarItem(line((f" {sym('look')} {label}", "warn bold"), ("  :join", "strong bold"), "  ")))
+    counts = {"confirmation": len(ctx.pending_confirmations), "login": logins_waiting(ctx)}
+    if any(counts.values()):
+        key = ctx.hint("A")
+        text = ", ".join(plural(count, f"pending {noun}") for noun, count in counts.items() if count)
+        text = f"{sum(counts.values())} pending" if short else text
+        hint: Line = ((" (", "muted"), (key, "strong bold"), (")", "muted"))
         out.append(BarItem(line((f" {sym('look')} {text}", "warn bold"), hint, "  "), f"key:{key}"))
     links = ctx.snapshot.links
     if links and ctx.ssh_enabled:
@@ -102,18 +109,20 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
     elif session.mark == "staging":
         out.append(line((" STAGE " if short else " STAGING ", "strong on_stagebg bold"), " "))
     if isinstance(session.readonly, str):
-        out.append(line((" CONFIG " if short else " CONFIG IS WRONG ", "onaccent on_err bold"), " "))
+        out.append(line((" CONFIG " if short else " INVALID CONFIG ", "onaccent on_err bold"), " "))
     if session.readonly:
         out.append(line((" R/O " if short else " READ-ONLY ", "text bold reverse"), " "))
     return out
 
 
 def connection_status(ctx: RenderContext, session: Session | Banner, state: ScreenState) -> Line:
-    """Returns the right end of the header: live, or how long the connection has been stale or connecting."""
+    """Returns the connection status for the right end of the header, such as ``live``, ``stale`` or ``connecting``. The
+    last two include the elapsed time.
+    """
     link = ctx.snapshot.link
     match state:
         case ScreenState.LIVE if link.problem:
-            return line((f"{sym('look')} live in part", "warn bold"))
+            return line((f"{sym('look')} partly live", "warn bold"))
         case ScreenState.LIVE if session.demo:
             return line((sym("ok"), "accent"), " simulated")
         case ScreenState.LIVE:
@@ -136,7 +145,7 @@ def _connection_problem(ctx: RenderContext, session: Session | Banner, state: Sc
     fail = sym("fail")
     match state:
         case ScreenState.CONNECTING:
-            return line((" asking ", "muted"), where)
+            return line((" contacting ", "muted"), where)
         case ScreenState.DENIED:
             return line((f" {fail} ", "err"), ("permission denied", "err bold"))
         case ScreenState.UNREACHABLE:
@@ -146,16 +155,10 @@ def _connection_problem(ctx: RenderContext, session: Session | Banner, state: Sc
     text = f" for {_since(ctx, link)}; {states.as_clause(link.problem) or where}"
     if link.next_try is not None:
         left = link.next_try - ctx.now
-        text += f"; next try in {duration(int(left))}" if left >= 1 else "; trying now"
+        text += f"; retry in {duration(int(left))}" if left >= 1 else "; retrying now"
         if link.attempt > 1:
-            text += f", the {_ordinal(link.attempt)}"
-    return line((f" {fail} ", "err"), ("engine gone", "err bold"), (text, "muted"))
-
-
-def _ordinal(number: int) -> str:
-    if 10 <= number % 100 <= 20:
-        return f"{number}th"
-    return f"{number}" + {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
+            text += f", {ordinal(link.attempt)} attempt"
+    return line((f" {fail} ", "err"), ("engine lost", "err bold"), (text, "muted"))
 
 
 def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> list[BarItem]:
@@ -163,13 +166,15 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     gap = "   " if wide else "  "
     out = [BarItem(row, drop=4) for row in [_local_node(ctx, wide)] if row]
     if session.demo:
-        note = "a made-up swarm; nothing here is real" if wide else "a made-up swarm"
+        note = "simulated swarm; nothing here is real" if wide else "simulated swarm"
         out.append(BarItem(line((note, "muted"), gap), drop=1))
     if snapshot.engine is not None and not snapshot.in_swarm:
         out.append(BarItem(line((f"{sym('look')} no swarm", "warn"), gap)))
         if snapshot.containers:
             running = sum(1 for one in snapshot.containers.values() if one.state == "running")
-            text = f"{running} of {len(snapshot.containers)} run" if wide else f"{running}/{len(snapshot.containers)}"
+            text = (
+                f"{running} of {len(snapshot.containers)} running" if wide else f"{running}/{len(snapshot.containers)}"
+            )
             out.append(BarItem(line(("containers " if wide else "ctr ", "muted"), text, gap), "containers", 3))
         return out
     if snapshot.in_swarm and not snapshot.is_manager:
@@ -182,16 +187,16 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         out.append(BarItem(line(row, gap), "overview"))
     # When space runs out, a count with problems is dropped after this node's name, a healthy count before it.
     if snapshot.nodes:
-        drop = 5 if counts.nodes else 2
+        drop = _PROBLEM if counts.nodes else 2
         out.append(BarItem(line(_count("nodes", len(snapshot.nodes), counts.nodes, wide), gap), "nodes", drop))
     if snapshot.services or Kind.SERVICE in snapshot.listed:
-        noun, drop = "services" if wide else "svc", 6 if counts.services else 3
+        noun, drop = "services" if wide else "svc", _PROBLEM + 1 if counts.services else 3
         out.append(BarItem(line(_count(noun, len(snapshot.services), counts.services, wide), gap), "services", drop))
     return out
 
 
 def _partial_failure(ctx: RenderContext, gap: str) -> list[BarItem]:
-    """Returns the item naming the requests that fail although the engine is connected. The affected lists are stale."""
+    """Returns a header item naming the API requests that fail although the engine is connected; empty if none fail."""
     problem = states.as_clause(ctx.snapshot.link.problem)
     return [BarItem(line((f"{sym('look')} ", "warn"), (problem, "warn"), gap))] if problem else []
 
@@ -238,20 +243,32 @@ def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wi
 
 
 def folded_events(new: int) -> str:
-    """Returns the number of unseen events, for the header when there is no room for the events strip."""
+    """Formats the count of unseen events, shown in the header when there is no room for the events strip."""
     return plural(new, "new", "new") if new else ""
 
 
-def tab_items(active: str, width: int) -> list[BarItem]:
-    """Returns the items of the tab bar, with the ``active`` view highlighted."""
-    items: list[BarItem] = [BarItem(((" ", ""),))]
+def tab_items(active: str, width: int, reserved: int = 0) -> list[BarItem]:
+    """Returns the items of the tab bar, with the ``active`` view highlighted.
+
+    To leave ``reserved`` cells for a status message, inactive tabs shrink to their key, and then disappear.
+    """
+    full: list[BarItem] = []
+    keys_only: list[BarItem] = []
+    active_only: list[BarItem] = []
     for view, key, label, on in tabs.tab_labels(active, width):
-        short = label == "…"
+        last = view == "more"
         if on:
-            text: Line = ((f" {key} {label} " if not short else f" {key}{label} ", "onaccent on_accent bold"),)
+            text: Line = ((f" {key} {label} ", "onaccent on_accent bold"),)
         else:
-            text = ((f" {key}", "faint"), (f"{label} " if short else f" {label} ", "muted"))
-        if width >= 120:
+            text = ((f" {key}", "faint"), (f" {label}" if last else f" {label} ", "muted"))
+        if width >= 120 and not last:
             text = (*text, (" ", "muted"))
-        items.append(BarItem(text, f"tab:{view}", drop=2 if view == "more" else 0))
-    return items
+        item = BarItem(text, f"tab:{view}", drop=2 if last else 0)
+        full.append(item)
+        keys_only.append(item if on else BarItem(((f" {key} ", "faint"),), item.act))
+        if on:
+            active_only.append(item)
+    for items in (full, keys_only, active_only):
+        if not reserved or sum(line_width(item.row) for item in items) <= width - reserved:
+            return items
+    return []  # the page's title also names the view

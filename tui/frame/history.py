@@ -20,12 +20,11 @@ class History:
         self._index = 0
         self._by_view: dict[str, Location] = {}
         self.last: Location | None = None
-        """The previously shown location, however it was left."""
+        """The previously shown location, regardless of how the user navigated away from it."""
         self.remember(start)
 
     @property
     def location(self) -> Location:
-        """The current location."""
         return self._steps[self._index]
 
     def amend(self, location: Location) -> None:
@@ -34,7 +33,7 @@ class History:
         self.remember(location)
 
     def go(self, location: Location) -> None:
-        """Pushes a new location."""
+        """Adds ``location`` as the current entry and discards the forward entries."""
         self.last = self.location
         del self._steps[self._index + 1 :]
         self._steps.append(location)
@@ -57,10 +56,11 @@ class History:
         return self._by_view.get(view, Location(view))
 
     def parent(self) -> Location | None:
-        """Returns the location one level up, or ``None`` at the top.
+        """Returns the location one level up, or ``None`` at the top level.
 
-        For a page or a list without a tab, that is the previous entry. For a drill-down, it is the latest shallower
-        entry, or else the list that contains the last object of its scope.
+        For a page such as a log or a form, or a list that has no tab, this is the previous history entry. If the user
+        drilled into an object, it is the most recent entry that is less deeply nested or, if there is none, the list
+        that contains that object.
         """
         current = self.location
         if current.view in PAGE_IDS or current.argument or (not current.scope and current.view not in _TABS):
@@ -74,7 +74,9 @@ class History:
         return Location(f"{last.kind.value}s", tuple(outer), cursor=last)
 
     def go_up(self, location: Location) -> None:
-        """Goes back if ``location`` is the previous entry, otherwise pushes it."""
+        """Navigates to the parent ``location``: goes back if it is the previous history entry, otherwise adds a new
+        entry.
+        """
         if self._index and self._steps[self._index - 1] == location:
             self.walk(-1)
         else:

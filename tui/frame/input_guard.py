@@ -1,7 +1,7 @@
-"""Separates keys meant for the current screen from keys that were typed for something else.
+"""Discards key presses that were meant for a previous screen or prompt.
 
-An unsolicited prompt can appear while the user is typing. Terminals report neither key release nor key repeat, so
-timing is the only evidence.
+A prompt can open while the user is still typing. Terminals report neither key release nor key repeat, so these key
+presses can only be detected by their timing.
 """
 
 from __future__ import annotations
@@ -44,10 +44,8 @@ KEY_ORIGIN: ContextVar[KeyOrigin | None] = ContextVar("cause", default=None)
 
 
 class ScheduledCall(Protocol):
-    """Handle of a scheduled call."""
-
     def cancel(self) -> None:
-        """Cancels the call."""
+        """Cancels the call if it has not run yet."""
 
 
 class KeyClock:
@@ -58,16 +56,15 @@ class KeyClock:
         return time.monotonic()
 
     def event_time(self, event: events.Event) -> float:
-        """Returns the time at which a key or paste arrived from the terminal, however long it was queued."""
+        """Returns when a key or paste arrived from the terminal, regardless of how long it was queued."""
         return event.time
 
     def call_later(self, seconds: float, call: Callable[[], None]) -> ScheduledCall:
-        """Schedules ``call`` to run in ``seconds``."""
         return asyncio.get_running_loop().call_later(seconds, call)
 
 
 class InputGuard:
-    """Filters the keyboard input of one screen."""
+    """Detects key presses that were meant for something else, such as those typed just as a dialog opens."""
 
     def __init__(self) -> None:
         self.clock = KeyClock()
@@ -81,16 +78,17 @@ class InputGuard:
         self._pending_call: ScheduledCall | None = None
         self._eof_until = -math.inf
         self._rest, self._rest_until = "", -math.inf
-        """Letters that may follow a one-letter answer, and their deadline."""
+        """The remaining letters of ``yes`` or ``no`` after a one-letter answer, and the time until which they are
+        ignored.
+        """
 
     def interrupt(self) -> None:
         """Starts ignoring input, because the focus has moved without a key press."""
         self._ignoring_since = self.clock.now()
 
     def accepts(self, event: events.Key | events.Paste) -> bool:
-        """Returns whether a key or paste should be delivered.
-
-        After an interruption, the keyboard must first be idle.
+        """Returns whether a key or paste should be delivered. After ``interrupt``, input is rejected until the user
+        pauses typing.
         """
         now, key = self.clock.event_time(event), getattr(event, "key", "")
         self.count += 1
@@ -107,11 +105,14 @@ class InputGuard:
         return True
 
     def terminal_returned(self) -> None:
-        """Records that a shell or editor has returned the terminal."""
+        """Records that a shell or editor has released the terminal."""
         self._eof_until = self.clock.now() + EOF_WINDOW
 
     def is_late_eof(self) -> bool:
-        """Returns whether the last key is a ``^d`` meant for a program that has exited; here it would mean remove."""
+        """Returns whether the last key is a ``ctrl+d`` meant for a shell or editor that has just exited.
+
+        It must be ignored, because in the app ``ctrl+d`` removes the selected object.
+        """
         key, now = self._last
         if key not in _EOF_KEYS or now >= self._eof_until:
             return False
@@ -119,8 +120,8 @@ class InputGuard:
         return True
 
     def expect_rest_of_answer(self, rest: str) -> None:
-        """Records that a dialog was answered with a word's first letter; ``rest`` and ``enter`` may follow out of
-        habit.
+        """Records that a dialog was answered with the first letter of a word. The user may still type ``rest`` and
+        ``enter`` out of habit.
         """
         self._rest, self._rest_until = rest, self._last[1] + IDLE_TIME
 

@@ -1,4 +1,4 @@
-"""Computes which data the cluster must keep fresh for a view. Pure."""
+"""Pure functions that compute which cluster data must be kept up to date for the current view."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ MANY_TASKS = 200
 def interest_of(
     spec: TableSpec[Any], location: Location, visible: Collection[Key], cursor: Key | None, snapshot: Snapshot | None
 ) -> Interest:
-    """Returns what a list needs.
+    """Returns the data that must be kept up to date for a list.
 
-    That is its kinds, the tasks of visible or selected services, and the endpoints of networks that are drilled into or
-    selected.
+    This covers the object kinds in the list, the tasks of visible or selected services, and the endpoints of networks
+    that are drilled into or selected.
     """
     services = {key.id for key in location.scope if key.kind is Kind.SERVICE}
     networks = {key.id for key in location.scope if key.kind is Kind.NETWORK}
@@ -66,7 +66,7 @@ def interest_of(
 
 
 def services_without_tasks_read(snapshot: Snapshot) -> frozenset[str]:
-    """Returns the IDs of the services whose tasks have never been read."""
+    """Returns the IDs of the services whose tasks have never been loaded."""
     if Kind.TASK in snapshot.listed or not snapshot.is_manager:
         return frozenset()
     tasks_by_service = snapshot.tasks_of

@@ -31,7 +31,7 @@ class Layout(Struct, frozen=True):
     detail_width: int = 0
     detail_height: int = 0
     events: int = 0
-    """Rows of the events strip, excluding its rule; 0 if it is collapsed."""
+    """Height of the events strip in rows, excluding its title rule; 0 if it is collapsed."""
     only_detail: bool = False
     """Whether the detail pane replaces the list."""
     tabs: bool = True
@@ -40,7 +40,7 @@ class Layout(Struct, frozen=True):
 
 
 def layout(width: int, height: int, detail: str = "normal") -> Layout:
-    """Divides a screen of ``width`` x ``height``; ``detail`` is one of ``DETAIL_SIZES``."""
+    """Computes the pane sizes for a screen of ``width`` x ``height`` cells. ``detail`` is one of ``DETAIL_SIZES``."""
     classes: set[str] = set()
     if width < 80:
         classes.add("-narrow")
@@ -86,10 +86,11 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
 
 
 def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:
-    """Divides a list page into its panes (ids ``rule list line detail-rule detail events-rule events``).
+    """Returns the pane areas of a list page, by pane ID.
 
-    Side by side, the list and the events are on the left and the detail pane takes the full height. Otherwise the panes
-    are stacked. The list keeps at least three rows: the events shrink first, then the detail pane.
+    The IDs are ``rule``, ``list``, ``line``, ``detail-rule``, ``detail``, ``events-rule`` and ``events``. In the side-
+    by-side layout, the list and the events are on the left and the detail pane takes the full height. Otherwise the
+    panes are stacked. The list keeps at least three rows: the events shrink first, then the detail pane.
     """
     if width <= 0 or height <= 0:
         return {}
@@ -134,12 +135,16 @@ def _fit(wanted: int, room: int) -> int:
 
 
 def joints(areas: Mapping[str, Area]) -> dict[int, str]:
-    """Returns the junction character for each row at which a rule meets the vertical divider."""
+    """Maps screen rows to box-drawing characters (``┬``, ``┤``) where a horizontal rule meets the vertical divider."""
     return {areas[name].y: joint for name, joint in (("rule", "┬"), ("events-rule", "┤")) if name in areas}
 
 
-def overview_areas(width: int, height: int, findings: int, shape: Layout) -> dict[str, Area]:
-    """Divides the overview: up to half of the page for findings, a quarter for events, and the rest in between."""
+def overview_areas(width: int, height: int, findings: int, shape: Layout, summary: int = 0) -> dict[str, Area]:
+    """Returns the pane areas of the overview page: findings (up to half the height), the summary, then events.
+
+    The events get a quarter of the height, plus any rows that the summary, which is ``summary`` rows high, does not
+    need.
+    """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}
     events = (height // 4 if width >= 120 else max(1, height // 7)) if shape.events else 0
@@ -149,6 +154,8 @@ def overview_areas(width: int, height: int, findings: int, shape: Layout) -> dic
     rows = max(findings, 3) + (1 if height >= 30 else 0)
     table = min(rows, max(3, room // 2))
     body = room - table
+    if events and 0 < summary < body:
+        events, below, body = events + body - summary, below + body - summary, summary
     # The list has no column titles, so the rule covers its first row.
     areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, table + 1)}
     if body > 0:

@@ -18,14 +18,14 @@ def is_printable(text: str) -> bool:
 
 
 class LineEdit(Struct, frozen=True):
-    """Text and cursor position (0 is before the first character)."""
+    """Immutable state of a text input: the text and the cursor position (0 is before the first character)."""
 
     text: str = ""
     cursor: int = 0
 
     @classmethod
     def of(cls, text: str) -> LineEdit:
-        """Returns ``text`` with the cursor at its end."""
+        """Returns an editor containing ``text``, with the cursor at the end."""
         return cls(text, len(text))
 
     @property
@@ -41,11 +41,11 @@ class LineEdit(Struct, frozen=True):
         return self._put((flat if last else flat.rstrip(" ")).replace("\t", " "))
 
     def insert_lines(self, text: str) -> LineEdit:
-        """Inserts shell input, keeping tabs and all line breaks except trailing ones."""
+        """Inserts multi-line text at the cursor, keeping tabs and all line breaks except trailing ones."""
         return self.insert_text(text.rstrip("\r\n"))
 
     def insert_text(self, text: str) -> LineEdit:
-        """Inserts multi-line text, keeping trailing line breaks too."""
+        """Inserts multi-line text at the cursor, keeping all line breaks, including trailing ones."""
         return self._put(text.replace("\r\n", "\n").replace("\r", "\n"))
 
     def to_line(self, by: int) -> LineEdit | None:
@@ -71,7 +71,7 @@ class LineEdit(Struct, frozen=True):
         return LineEdit(self.text[: self.cursor] + allowed + self.text[self.cursor :], self.cursor + len(allowed))
 
     def key(self, key: str, character: str | None) -> LineEdit | None:
-        """Applies a key. Returns ``None`` if it is not an editing key."""
+        """Returns the editor's state after a key press, or ``None`` if the key is not an editing key."""
         text, at = self.text, self.cursor
         match key:
             case "left" | "ctrl+b":

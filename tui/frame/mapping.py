@@ -18,10 +18,10 @@ SUDO = ("", "yes", "no")
 
 @dataclass(frozen=True, slots=True)
 class MappingDraft:
-    """A node mapping as typed. An empty field defers to the SSH configuration."""
+    """A node's SSH settings as typed into the form. Empty fields fall back to the user's SSH configuration."""
 
     name: str
-    """Name of the entry: the node's host name, or a pattern."""
+    """Key of the ``[nodes."…"]`` table in the configuration file: the node's host name, or a pattern."""
     host: str = ""
     port: str = ""
     user: str = ""
@@ -31,16 +31,14 @@ class MappingDraft:
     sudo: str = ""
 
     def value(self, field: str) -> str:
-        """Returns the text of a field."""
         return str(getattr(self, field))
 
     def with_value(self, field: str, value: str) -> MappingDraft:
-        """Returns a copy with one field changed."""
         return replace(self, **{field: value})
 
 
 def draft_of(name: str, mapping: NodeMapping | None) -> MappingDraft:
-    """Returns the form's initial draft."""
+    """Returns the initial values of the SSH settings form for the configuration entry ``name``."""
     if mapping is None:
         return MappingDraft(name)
     return MappingDraft(
@@ -62,30 +60,30 @@ def problem(draft: MappingDraft, field: str) -> str:
         return ""
     match field:
         case "host" if not names.is_host(value):
-            return "This is no host name or address, such as 10.20.1.23 or worker-3.example.net."
+            return "Enter a host name or address, such as 10.20.1.23 or worker-3.example.net."
         case "port" if not (value.isascii() and value.isdigit() and 0 < int(value) < 65536):
-            return "A port is a number from 1 to 65535."
+            return "The port must be a number from 1 to 65535."
         case "user" if not names.is_user(value):
-            return "This is no login name, such as deploy."
+            return "Enter a valid user name, such as deploy."
         case "key" if not value.isprintable() or not os.path.isfile(folders.expand(value)):
-            return f"There is no file {value}."
+            return f"File not found: {value}."
         case "socket" if not value.startswith("/") or not value.isprintable():
-            return "A socket is an absolute path, such as /var/run/docker.sock."
+            return "The socket must be an absolute path, such as /var/run/docker.sock."
         case "jump":
             try:
                 names.parse_hops(value)
             except ValueError:
-                return "Write [user@]host[:port], several with commas, or none for directly."
+                return "Enter [user@]host[:port], comma-separated, or none to connect directly."
     return ""
 
 
 def first_problem(draft: MappingDraft) -> str:
-    """Returns the first invalid field, or an empty string if the draft can be saved."""
+    """Returns the name of the first invalid field, or an empty string if the draft can be saved."""
     return next((field for field in FIELDS if problem(draft, field)), "")
 
 
 def mapping(draft: MappingDraft) -> NodeMapping:
-    """Converts a draft to a mapping. Raises ``ValueError`` if it is invalid."""
+    """Converts the form's values to a node's SSH settings. Raises ``ValueError`` if a value is invalid."""
     invalid_field = first_problem(draft)
     if invalid_field:
         raise ValueError(problem(draft, invalid_field))
@@ -101,7 +99,7 @@ def mapping(draft: MappingDraft) -> NodeMapping:
 
 
 def entry(draft: MappingDraft) -> dict[str, str | int | bool]:
-    """Returns the TOML table for the configuration file, without empty fields."""
+    """Returns the node's SSH settings as a TOML table for the configuration file, without empty fields."""
     values: dict[str, str | int | bool] = {}
     for field in ("host", "user", "port", "jump", "key", "socket"):
         if value := draft.value(field):
@@ -112,7 +110,9 @@ def entry(draft: MappingDraft) -> dict[str, str | int | bool]:
 
 
 def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
-    """Returns the entry's lines as written to the file."""
+    """Returns a node's SSH settings as TOML lines for the configuration file, or an explanatory note if all fields are
+    empty.
+    """
     rows = [f'[nodes."{draft.name}"]']
     for key, value in entry(draft).items():
         shown = (
@@ -121,11 +121,11 @@ def entry_lines(draft: MappingDraft, *, unchanged: bool = False) -> list[str]:
         rows.append(f"{key} = {shown}")
     if len(rows) > 1:
         return rows
-    return ["no entry" if unchanged else f'nothing: [nodes."{draft.name}"] is removed']
+    return ["no entry" if unchanged else f'empty: [nodes."{draft.name}"] is removed']
 
 
 def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> str:
-    """Returns the equivalent ``ssh`` command for reaching the engine manually."""
+    """Returns the ``ssh`` command that a user could run to reach the node's Docker engine with the draft's settings."""
     args = ["ssh"]
     if draft.key:
         args += ["-i", draft.key]
@@ -141,7 +141,10 @@ def ssh_line(draft: MappingDraft, target: SshTarget | None, hostname: str) -> st
 
 
 def entries_for(hostname: str, known: Mapping[str, NodeMapping], used: str) -> Sequence[str]:
-    """Returns the possible entry names: the current one, the host name, and a pattern such as ``worker-*``."""
+    """Returns the names under which a node's SSH settings can be saved in the configuration file.
+
+    These are the entry name now in use (``used``), the host name, and a pattern such as ``worker-*``.
+    """
     stem = hostname.rstrip("0123456789")
     pattern = f"{stem}*" if stem and stem != hostname else ""
     return tuple(dict.fromkeys(name for name in (used, hostname, pattern) if name))

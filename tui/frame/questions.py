@@ -1,4 +1,4 @@
-"""Queue of unsolicited prompts. They wait until the user opens them and never steal the focus."""
+"""Queue of SSH login prompts from background connections. They never take the focus; the user opens them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class QuestionQueue:
-    """Interactive implementation of the SSH ``Questions`` protocol: each ``ask`` waits for the user's answer."""
+    """Holds SSH login prompts until the user answers them in the UI. Implements the ``Questions`` protocol."""
 
     def __init__(self) -> None:
         self._open: dict[Question, asyncio.Future[str | None]] = {}

@@ -17,10 +17,10 @@ from tui.widgets.table import ResourceTable
 
 
 def save_text(text: str, name: str, arguments: Sequence[str], now: float) -> tuple[str, bool]:
-    """Writes ``text`` to the path in ``arguments``, or else to ``new_path``.
+    """Writes ``text`` to the path in ``arguments``, or else to the path from ``new_path``.
 
-    Never overwrites a file. Only the owner can read it, since logs and specs contain secrets. Returns the message to
-    show and whether it is an error.
+    Never overwrites a file. The file is readable only by its owner, since logs and specs contain secrets. Returns the
+    message to show and whether it is an error.
     """
     if arguments:
         path = Path(folders.expand(" ".join(arguments)))
@@ -31,14 +31,17 @@ def save_text(text: str, name: str, arguments: Sequence[str], now: float) -> tup
         with os.fdopen(descriptor, "w", encoding="utf-8", errors="replace") as file:
             file.write(text)
     except FileExistsError:
-        return f"{path} exists already; name another file: :save PATH.", True
+        return f"{path} already exists; choose another file with :save PATH.", True
     except OSError as error:
-        return f"{path} cannot be written: {error.strerror}.", True
+        return f"Cannot write {path}: {error.strerror}.", True
     return f"saved to {path}", False
 
 
 def new_path(name: str, now: float) -> Path:
-    """Returns ``NAME-time`` in the current directory, or in the home directory if that is not writable."""
+    """Returns a timestamped file path, such as ``nodes-20260131-143207.tsv`` for ``name="nodes.tsv"``.
+
+    The path is in the current directory, or in the home directory if the current one is not writable.
+    """
     stem, dot, suffix = re.sub(r"[^\w.-]+", "_", name).strip(".").rpartition(".")
     stamp = time.strftime("%Y%m%d-%H%M%S", time.localtime(now))
     folder = Path.cwd() if os.access(Path.cwd(), os.W_OK) else Path(folders.home())
@@ -46,7 +49,7 @@ def new_path(name: str, now: float) -> Path:
 
 
 def save_list(table: ResourceTable, ctx: RenderContext, arguments: Sequence[str]) -> tuple[str, bool]:
-    """Writes the shown rows, untruncated, as tab-separated text."""
+    """Saves the table's shown rows, untruncated, to a tab-separated file. Returns (message, is an error)."""
     spec: Any = table.spec
     rows = [[column.title or column.id for column in spec.columns]]
     for row in table.rows_shown:

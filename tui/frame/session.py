@@ -1,4 +1,4 @@
-"""The session: the connection that the UI shows, injected together with its marks and clock."""
+"""The cluster connection that the UI shows (``Session``), and the interface that creates such sessions."""
 
 from __future__ import annotations
 
@@ -22,19 +22,21 @@ if TYPE_CHECKING:
     from tui.config import AlarmSettings
     from tui.config_nodes import NodeMappings
 
-#: Mark of a context in the configuration.
+#: The environment label that the configuration file gives a Docker context.
 Mark = Literal["", "production", "staging"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Session:
-    """A connection and how it is displayed. Each context has its own session."""
+    """A cluster connection and its display settings. Each Docker context has its own session."""
 
     cluster: Cluster
     context: str
     """Name shown in the header."""
     name: str = ""
-    """Docker context or address recorded in the journal; defaults to ``context`` if empty."""
+    """The Docker context name or engine address under which changes are recorded in the journal; if empty, ``context``
+    is used.
+    """
     endpoint: str = ""
     """Engine address for display."""
     mark: Mark = ""
@@ -42,23 +44,25 @@ class Session:
     reason: str = ""
     """Message explaining why the demo was started; empty if the user requested it."""
     readonly: bool | str = False
-    """Whether all changes are refused; an error message if the cause is an invalid guard in the configuration."""
+    """Truthy if all changes are refused. A string is the configuration error that forced read-only mode."""
     journal: Path | None = None
-    """File of the journal; ``None`` keeps it in memory."""
+    """Path of the journal file; ``None`` keeps the journal in memory."""
     clock: Callable[[], float] = time.time
     """Returns seconds since the epoch; frozen in tests and screenshots."""
     question_queue: QuestionQueue | None = None
     """Queue of login prompts; ``None`` if the session makes no SSH logins."""
     mappings: NodeMappings | None = None
-    """Node mappings from the configuration, and the file that holds them."""
+    """The per-node SSH settings from the configuration, and the file that stores them."""
     host_connector: Callable[[], HostConnector] | None = None
-    """Returns the connector for hosts that may join the swarm; ``None`` if unavailable."""
+    """Returns the object that connects to machines being added to the swarm; ``None`` if this session cannot add
+    machines.
+    """
     on_shown: Callable[[], object] | None = None
     """Called once the first list is on screen, when expensive loading can start."""
 
 
 class ContextRow(Struct, frozen=True):
-    """A selectable Docker context. ``problem`` is the reason it cannot be used, or empty."""
+    """A Docker context in the context picker. ``problem`` is the reason it cannot be used, or empty."""
 
     name: str
     url: str = ""
@@ -68,21 +72,21 @@ class ContextRow(Struct, frozen=True):
 
 
 class SessionFactory(Protocol):
-    """The part of the composition root that the running app uses to create sessions and read settings."""
+    """Interface through which the running app creates sessions and accesses settings."""
 
     @property
     def history(self) -> CommandHistory:
-        """Commands run at ``:``, including those of earlier runs."""
+        """History of the ``:`` command line, including earlier runs of dnet-tui."""
         ...
 
     @property
     def tools_image(self) -> str:
-        """Image that provides the programs of a debug shell; empty to use the node's."""
+        """Image that provides the tools for a debug shell; empty to use the node's own programs."""
         ...
 
     @property
     def columns(self) -> Mapping[str, Sequence[str]]:
-        """The user's custom columns, by list."""
+        """The user's custom columns, by view name."""
         ...
 
     @property

@@ -1,4 +1,4 @@
-"""Empty and error states shown in place of content: a message, its evidence and the next key. Pure."""
+"""Empty and error states shown in place of content, each with a message, details and key hints. No I/O."""
 
 from __future__ import annotations
 
@@ -22,8 +22,6 @@ if TYPE_CHECKING:
 
 
 class ScreenState(Enum):
-    """State of the whole screen."""
-
     CONNECTING = "connecting"
     LIVE = "live"
     STALE = "stale"
@@ -41,7 +39,7 @@ _STATE_BY_LINK = {
 
 
 def state_of(snapshot: Snapshot) -> ScreenState:
-    """Returns the state of the connection to the primary engine.
+    """Returns the state of the connection to the Docker engine that the session was opened on.
 
     An engine that has never responded stays unreachable during a retry, so that the error stays on screen.
     """
@@ -52,16 +50,16 @@ def state_of(snapshot: Snapshot) -> ScreenState:
 
 
 class WholeScreen(Struct, frozen=True):
-    """A state that takes the whole page."""
+    """Content of a full-page error state."""
 
     title: str
     lines: tuple[Line, ...]
     copies: tuple[str, ...] = ()
-    """Commands that ``c`` copies, in the order they are numbered on screen."""
+    """Suggested shell commands that the user can copy with the ``c`` key, in the order they are numbered on screen."""
 
 
 def whole_screen(ctx: RenderContext, session: Session, width: int) -> WholeScreen | None:
-    """Returns the page that replaces all others until an engine responds, or ``None`` if there is data to show."""
+    """Returns the full-page error for an engine that is unreachable or denies access, otherwise ``None``."""
     state = state_of(ctx.snapshot)
     if state is ScreenState.DENIED:
         return _error_page("No access to the engine", ctx, session, width)
@@ -74,12 +72,12 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
     link = ctx.snapshot.link
     room = max(20, min(100, width - 8))
     lines: list[Line] = [BLANK]
-    lines += [line("  ", (text, "strong bold")) for text in wrap(link.problem or "No engine answers.", room)]
+    lines += [line("  ", (text, "strong bold")) for text in wrap(link.problem or "No engine responds.", room)]
     lines += [line("  ", text) for text in wrap(link.hint, room)]
     endpoint = link.endpoint or session.endpoint
     if "://" in endpoint:
         # Otherwise it is the name of an unknown context, not an address.
-        lines += [line("  ", (text, "muted")) for text in wrap(f"Asked at {endpoint}.", room)]
+        lines += [line("  ", (text, "muted")) for text in wrap(f"Endpoint: {endpoint}.", room)]
     lines.append(BLANK)
     commands = [(text, command) for text, command in _suggestions(link.hint)]
     label = max((len(text) for text, _ in commands), default=0) + 2
@@ -92,18 +90,18 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
     lines.append(BLANK)
     if link.next_try is not None:
         left = max(0.0, link.next_try - ctx.now)
-        when = f"next try in {duration(int(left))}" if left >= 1 else "trying now"
-        lines.append(line("  ", (f"Asked {_times(link.attempt)}; {when}.", "muted")))
+        when = f"retry in {duration(int(left))}" if left >= 1 else "retrying now"
+        lines.append(line("  ", (f"Tried {_times(link.attempt)}; {when}.", "muted")))
     elif link.state is LinkState.UNREACHABLE and link.attempt:
-        again = f"{ctx.hint('ctrl+r')} tries again"
-        lines.append(line("  ", (f"Not tried again automatically; {again}.", "muted")))
+        again = f"{ctx.hint('ctrl+r')} to retry"
+        lines.append(line("  ", (f"No automatic retry; {again}.", "muted")))
     if link.state is LinkState.DENIED and "docker" in link.problem + link.hint:
-        lines.append(line("  ", ("Being in group docker means being root on this machine.", "muted")))
+        lines.append(line("  ", ("The docker group grants root privileges on this machine.", "muted")))
     return WholeScreen(title, tuple(lines), tuple(command for _, command in commands))
 
 
 def _suggestions(hint: str) -> list[tuple[str, str]]:
-    """Returns suggested fixes as (label, command). The engine library's hint may contain a command."""
+    """Returns suggested fixes as (label, command) pairs, including any known command found in the error's ``hint``."""
     suggestions: list[tuple[str, str]] = []
     for start in ("sudo usermod", "sudo systemctl", "systemctl start", "newgrp"):
         at = hint.find(start)
@@ -122,7 +120,10 @@ def _times(count: int) -> str:
 
 
 def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
-    """Explains why a view has no rows although the engine responds; empty if the rows can be shown."""
+    """Returns the message that replaces a view's rows if the node is not a manager or the swarm has no leader.
+
+    The result is empty if the rows can be shown.
+    """
     if view == "overview":
         return ()
     if leaderless(ctx.snapshot, view):
@@ -160,13 +161,16 @@ def read_at(snapshot: Snapshot, view: str) -> float:
 
 
 def connecting(ctx: RenderContext, session: Session) -> Line:
-    """Returns the line shown below the skeleton's grey bars."""
+    """Returns the ``Connecting to …`` line that a list shows until the engine responds."""
     where = ctx.snapshot.link.endpoint or session.endpoint or "the engine"
-    return line(("Asking ", "muted"), (where, ""), ("; rows come when it has answered.", "muted"))
+    return line(("Connecting to ", "muted"), (where, ""), ("; waiting for a response.", "muted"))
 
 
 def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
-    """Explains why a manager-only view is empty on this node, and what still works; empty if that does not apply."""
+    """Returns the message for a view that needs a swarm manager when the connected node is not one.
+
+    It says why the view is empty and what still works. The result is empty on a manager and for other views.
+    """
     snapshot = ctx.snapshot
     engine = snapshot.engine
     if engine is None or view not in tabs.NEEDS_MANAGER or snapshot.is_manager:
@@ -175,26 +179,28 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
         return ()  # its compose projects are listed
     room = max(20, min(90, width - 8))
     sign = sym("look") + " "
-    what = tabs.title(view)
+    view_title = tabs.title(view)
     if not snapshot.in_swarm:
-        head = f"{engine.name or 'This engine'} is not part of a swarm: it has no {what.lower()}."
+        head = f"{engine.name or 'This engine'} is not part of a swarm: it has no {view_title.lower()}."
         key = ctx.hint("^n")
         rest = [
             "Its containers, networks, volumes and images are listed.",
-            f"{key} starts a swarm on it (docker swarm init). To join one: on a manager, open Nodes and press n.",
+            f"{key} initializes a swarm (docker swarm init). To join one, open Nodes on a manager and press n.",
         ]
     else:
-        head = f"This node is a worker: it knows its own containers, not the {what.lower()}."
+        head = f"This node is a worker: it can list its own containers, but not {view_title.lower()}."
         managers = ", ".join(address.rpartition(":")[0] or address for _, address in engine.swarm.remote_managers)
         rest = [f"Managers of this swarm: {managers}"] if managers else []
         first = managers.partition(",")[0]
-        rest.append("On a manager it shows all: " + command_line("dnet-tui -H", f"ssh://USER@{first or 'MANAGER'}"))
+        rest.append(
+            "Connect to a manager to see everything: " + command_line("dnet-tui -H", f"ssh://USER@{first or 'MANAGER'}")
+        )
     if engine.swarm.state == "locked":
-        head = "The swarm state of this manager is locked."
-        rest = [f"{ctx.hint('^n')} unlocks it with its key; until then it is no manager, and runs no tasks."]
+        head = "The swarm is locked on this manager."
+        rest = [f"{ctx.hint('^n')} unlocks it with the unlock key; until then it is not a manager and runs no tasks."]
     lines: list[Line] = [BLANK, *_with_sign(sign, head, room)]
     lines += [line("    ", (text, "")) for part in rest for text in wrap(part, room)]
-    hints: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "other context"))
+    hints: tuple[tuple[str, str], ...] = (("6", "containers"), ("5", "networks"), (":ctx", "switch context"))
     if not snapshot.in_swarm or engine.swarm.state == "locked":
         hints = ((ctx.hint("^n"), "start a swarm" if not snapshot.in_swarm else "unlock"), *hints)
     lines += [BLANK, line("    ", titles.keys(*hints))]
@@ -209,38 +215,38 @@ def _with_sign(sign: str, text: str, room: int) -> list[Line]:
 
 
 def no_quorum(ctx: RenderContext, width: int) -> tuple[Line, ...]:
-    """Returns the block for a swarm without a leader: the problem, the fix, and what still works. Otherwise empty."""
+    """Renders the no-quorum notice: the problem, the fix, and what still works. Empty if the swarm has a leader."""
     snapshot = ctx.snapshot
     if not snapshot.manager_problem or not snapshot.is_manager:
         return ()
     room = max(20, width - 22)
     managers = sorted((node for node in snapshot.nodes.values() if node.manager is not None), key=lambda n: n.name)
     lost = [node.name for node in managers if not _up(node, snapshot)]
-    headline = (("The swarm runs on, but nothing in it can be changed.", "strong bold"),)
+    headline = (("The swarm keeps running, but cannot be changed.", "strong bold"),)
     block = [_block(f"{sym('fail')} no quorum", "err bold", headline)]
     names: list[Span] = []
     for node in managers:
         up = _up(node, snapshot)
-        suffix = ", here" if node.id == snapshot.node_id else ""
+        suffix = ", local" if node.id == snapshot.node_id else ""
         names += [(sym("ok" if up else "fail") + " ", "ok" if up else "err"), (node.name + suffix, ""), ("   ", "")]
     if names:
         block += _blocks("managers", wrap_line(tuple(names), room))
     needed = len(managers) // 2 + 1 - (len(managers) - len(lost))
     if needed > 0 and lost:
         block += _blocks("needs", _rows(f"{plural(needed, 'more manager')}: start {_either(lost)}", room))
-    block += _blocks("it says", _rows(snapshot.manager_problem, room, "muted"))
+    block += _blocks("error", _rows(snapshot.manager_problem, room, "muted"))
     lines: list[Line] = [
         (*((text, f"{style} on_errbg") for text, style in row), (" " * (width - line_width(row)), "on_errbg"))
         for row in block
     ]
     since = snapshot.listed.get(Kind.SERVICE) or snapshot.listed.get(Kind.NODE)
-    as_of = f"as of {clock(since, ctx.now)}, no leader since" if since else "none was read yet"
+    as_of = f"as of {clock(since, ctx.now)} (leader lost)" if since else "not loaded yet"
     lines.append(BLANK)
     for label, style, text in (
-        ("still true", "strong bold", "containers run; shells, logs and events of this node work"),
+        ("still works", "strong bold", "running containers; shells, logs and events on this node"),
         (f"{sym('look')} stale", "warn", f"services, tasks and networks of the swarm: {as_of}"),
-        ("not now", "muted bold", "create, scale, drain; tasks of dead nodes do not move"),
-        ("lost for good", "muted bold", ":recover goes on with this manager alone, and says first what is kept"),
+        ("unavailable", "muted bold", "create, scale, drain; rescheduling tasks of down nodes"),
+        ("last resort", "muted bold", ":recover forces a new cluster from this manager, after showing what is kept"),
     ):
         for index, part in enumerate(wrap(text, room)):
             lines.append(line("  ", ((label if index == 0 else "").ljust(14), style), part))
@@ -268,19 +274,24 @@ def _either(names: Sequence[str]) -> str:
 
 
 def demo_reason(session: Session) -> str:
-    """Returns the toast for a demo that was started as a fallback, or an empty string."""
+    """Returns the notification that explains why the demo was started instead of a real connection; otherwise empty."""
     if not session.demo or not session.reason:
         return ""
-    return f"{session.reason} This is the demo: a made-up swarm, nothing here is real. :ctx goes to a real one."
+    return (
+        f"{session.reason} This is the demo: a simulated swarm, nothing here is real. "
+        "Use :ctx to connect to a real one."
+    )
 
 
 def as_clause(text: str) -> str:
-    """Turns a sentence into a clause: no full stop, and a lowercase first word unless it is a name."""
+    """Prepares a sentence for use inside another: drops the final period and lowercases the first letter, except in an
+    acronym.
+    """
     part = text.strip().rstrip(".")
     return part[0].lower() + part[1:] if part[1:2].islower() else part
 
 
 def no_engine(endpoint: str, problem: str) -> str:
-    """Returns the message that explains why the demo is shown."""
+    """Returns the ``No engine responded at …`` message, shown when the app falls back to the demo cluster."""
     why = as_clause(problem)
-    return f"No engine answered at {endpoint}: {why}." if why else f"No engine answered at {endpoint}."
+    return f"No engine responded at {endpoint}: {why}." if why else f"No engine responded at {endpoint}."

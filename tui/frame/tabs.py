@@ -1,11 +1,11 @@
-"""Names, keys and titles of the views, as needed by the tab bar, ``--view`` and the skeleton.
+"""Names, shortcut keys and titles of the views, for the tab bar, ``--view`` and the startup screen.
 
-Imported in the first milliseconds of startup, so it uses only a little of the standard library.
+Imported in the first milliseconds of startup, so it keeps its imports to a minimum.
 """
 
 from __future__ import annotations
 
-#: (id, key, title, compact title), in the order of the tabs. ``0`` opens the views behind "more".
+#: (id, key, title, compact title), in the order of the tabs. ``0`` opens the views in ``MORE``.
 TABS: tuple[tuple[str, str, str, str], ...] = (
     ("overview", "1", "Overview", "Over"),
     ("nodes", "2", "Nodes", "Nodes"),
@@ -50,7 +50,6 @@ def names() -> tuple[str, ...]:
 
 
 def title(view: str) -> str:
-    """Returns the title of a view on screen."""
     for tab in TABS:
         if tab[0] == view:
             return tab[2]
@@ -63,22 +62,23 @@ def title(view: str) -> str:
 def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...]:
     """Returns (view, key, label, is active) for the tabs that fit in ``width`` cells.
 
-    Below 80 columns only the active view is shown. From 120, all labels are in full. In between, only the active label
-    is in full, if it fits.
+    Below 80 columns, only the active view is shown. Below 120 columns, inactive tabs are abbreviated, and so is the
+    active one if space runs out. The last tab, ``0``, stands for all views that have no number key of their own.
     """
     in_more = active in {name for name, _ in MORE}
-    more_label = title(active) if in_more else "more"
     if width < 80:
         for view, key, long, _ in TABS:
             if view == active:
                 return ((view, key, long, True),)
         return ((active, "0" if in_more else "", title(active), True),)
-    if width >= 120:
-        labels = [(view, key, long, view == active) for view, key, long, _ in TABS]
-        return (*labels, ("more", "0", more_label, in_more))
-    labels = [(view, key, long if view == active else short, view == active) for view, key, long, short in TABS]
-    used = 2 + sum(len(key) + 1 + len(word) + 2 for _, key, word, _ in labels)
-    if in_more and used + len(more_label) + 2 <= width:
-        return (*labels, ("more", "0", more_label, True))
-    # "0…": if the label does not fit, at least show the key.
-    return (*labels, ("more", "0", "…", in_more))
+    wide = width >= 120
+    more = (title(active),) if in_more else ("Volumes, Images…", "Volumes…", "Vol…")[width < 140 :]
+    for in_full in (active, ""):
+        labels = [
+            (view, key, long if wide or view == in_full else short, view == active) for view, key, long, short in TABS
+        ]
+        used = sum(len(f" {key} {word} ") + wide for _, key, word, _ in labels)
+        for label in more:
+            if used + len(f" 0 {label}") + in_more <= width:
+                return (*labels, ("more", "0", label, in_more))
+    return tuple(labels)

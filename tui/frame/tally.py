@@ -16,20 +16,23 @@ _NOTABLE = frozenset({"err", "warn", "chg"})
 
 
 class Counts(Struct, frozen=True):
-    """Counts of notable states, worst first, as (state, colour class, count)."""
+    """Numbers of nodes and services that are failing, degraded or changing, for the header.
+
+    Each item is (state, colour class, count), worst first.
+    """
 
     nodes: tuple[tuple[str, str, int], ...] = ()
     services: tuple[tuple[str, str, int], ...] = ()
 
 
 class Tally(Struct):
-    """Counts of a snapshot, recomputed only when health has changed."""
+    """Caches the state counts of a snapshot, and recomputes them only when an object's health changes."""
 
     _inputs: tuple[object, object] = (None, None)
     _last: Counts = Counts()
 
     def count(self, snapshot: Snapshot, now: float) -> Counts:
-        """Returns the counts at ``now`` (seconds since the epoch)."""
+        """Counts the nodes and services that are failing, degraded or changing at ``now`` (seconds since the epoch)."""
         services = services_health(snapshot, now)
         if self._inputs[0] is not services or self._inputs[1] is not snapshot.nodes:
             self._inputs = (services, snapshot.nodes)
@@ -49,7 +52,7 @@ def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
 
 
 def by_class(counts: tuple[tuple[str, str, int], ...]) -> Mapping[str, int]:
-    """Counts objects by colour class, worst first."""
+    """Sums (state, colour class, count) items by colour class, such as ``err`` or ``warn``, worst first."""
     out: dict[str, int] = {}
     for _, tone, count in counts:
         out[tone] = out.get(tone, 0) + count

@@ -1,4 +1,4 @@
-"""Title rule of a list: the path, the filter, the count, the sort order. Pure."""
+"""Pure functions that build a list's title line: breadcrumb, filter, row count and sort order."""
 
 from __future__ import annotations
 
@@ -52,7 +52,10 @@ def counts(
     marked: int,
     sort: tuple[str, bool],
 ) -> Line:
-    """Returns text such as ``13 of 14   by name``, including unreachable nodes and the number of marked rows."""
+    """Returns the row count and sort order for a list's title, such as ``13 of 14   by name``.
+
+    The number of marked rows and the table's own note, such as on unreachable nodes, are included.
+    """
     parts: list[Line] = []
     if location.faults:
         parts.append((("faults only", "accent"),))
@@ -72,13 +75,13 @@ def counts(
 
 
 def findings(shown: int, total: int) -> Line:
-    """``2 of 3 findings   worst first``."""
+    """Returns the findings count and sort order: ``2 of 3 findings  worst first``."""
     number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
     return ((number, ""), ("   worst first", "muted")) if total else ((number, ""),)
 
 
 def events(rows: int) -> Line:
-    """Returns the title of an events strip with ``rows`` rows."""
+    """Returns the title of the events pane: ``Last event`` if it is one row high, otherwise ``Events``."""
     return (("Last event" if rows == 1 else "Events", ""),)
 
 
@@ -103,14 +106,16 @@ def _spaced(parts: list[Line]) -> Line:
 
 
 def as_of(when: float, now: float) -> Line:
-    """Returns the text that replaces the counts in a stale pane's rule."""
+    """Returns ``as of`` and the time of the last update, shown in a pane's title instead of the row count when its data
+    is stale.
+    """
     return line((f"{sym('look')} as of {clock(when, now)}", "warn bold"))
 
 
 def stream_ended(ctx: RenderContext) -> Line:
-    """Returns the text of the events rule while the engine is disconnected."""
+    """Returns the ``stream ended`` status shown in the events pane's title while the engine is disconnected."""
     when = clock(ctx.snapshot.link.since, ctx.now)
-    return line((f"{sym('look')} stream ended {when}; replayed on return", "warn"))
+    return line((f"{sym('look')} stream ended {when}; replays on reconnect", "warn"))
 
 
 def keys(*pairs: tuple[str, str]) -> Line:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def main(options: StartOptions) -> int:
-    """Runs the sub-command that ``options`` names; returns the exit code."""
+    """Runs the sub-command given in ``options`` and returns the exit code."""
     from tui import cli
     from tui.headless import arguments
 

@@ -1,4 +1,4 @@
-"""Arguments of sub-commands: options as in Docker's own commands, and their help."""
+"""Argument parsing and help for the sub-commands. Options follow Docker's own commands."""
 
 from __future__ import annotations
 
@@ -8,29 +8,31 @@ from dataclasses import dataclass
 from tui import cli
 from tui.cli import Option, StartOptions, UsageError
 
-_YES: Option = ("--yes", "", "", "in the container image: continue although it cannot see your configuration")
-_TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for answers; 10 by default")
+_YES: Option = ("--yes", "", "", "in the container image: continue even if it cannot see your configuration")
+_TIMEOUT: Option = ("--timeout", "", "SECONDS", "how long to wait for responses; 10 by default")
 _ONE_JSON: Option = ("--json", "", "", "one JSON object with every problem; see docs/headless.md for the fields")
 _JSON: Option = ("--json", "", "", "one JSON object per line; see docs/headless.md for the fields")
 _FILTER: Option = (
     "--filter",
     "-f",
     "EXPR",
-    "only matching rows, written as for / on the screen: web, !web, node=worker-1, label=tier=web; can be "
-    "repeated, all must match",
+    (
+        "show only matching rows, with the syntax of / in the UI: web, !web, node=worker-1, label=tier=web; "
+        "can be repeated, all must match"
+    ),
 )
 _WIDE: Option = ("--wide", "-w", "", "all columns; rows are not truncated on a terminal")
 _NODE: Option = (
     "--node",
     "",
     "NODE",
-    "on this node: for containers, images, volumes and local networks; required where several have that name",
+    "on this node: for containers, images, volumes and local networks; required if the name is ambiguous",
 )
 _ALLOW_HELPER: Option = (
     "--allow-helper",
     "",
     "",
-    "start a helper container where the login is not root's: that amounts to root on the node",
+    "start a helper container if the login is not root; this is equivalent to root access on the node",
 )
 _LIST = (_FILTER, _JSON, _WIDE, _TIMEOUT)
 
@@ -45,16 +47,16 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     "secrets": _LIST,
     "ps": (("--all", "-a", "", "include stopped containers"), *_LIST),
     "tasks": (("--all", "-a", "", "include past tasks that the swarm still keeps"), *_LIST),
-    "top": (("--follow", "", "", "measure again and again until Ctrl-C"), *_LIST),
-    "stats": (("--follow", "", "", "measure again and again until Ctrl-C"), _NODE, _JSON, _WIDE, _TIMEOUT),
+    "top": (("--follow", "", "", "keep measuring until Ctrl-C"), *_LIST),
+    "stats": (("--follow", "", "", "keep measuring until Ctrl-C"), _NODE, _JSON, _WIDE, _TIMEOUT),
     "flows": (("--tasks", "", "", "by task and container, not by service"), _JSON, _WIDE, _TIMEOUT),
     "trace": (_ALLOW_HELPER, _ONE_JSON, _TIMEOUT),
     "capture": (
         ("--port", "", "PORT", "only packets from or to this port: 3306, 53/udp"),
         ("--write", "-w", "FILE", "write a file for tcpdump and Wireshark instead; - is stdout"),
-        ("--size", "", "MIB", "end at this size of the file; 50 by default"),
-        ("--bytes", "", "N", "keep so many bytes of each packet; 96 by default"),
-        ("--all", "-a", "", "print plain acknowledgements, too"),
+        ("--size", "", "MIB", "stop at this file size; 50 by default"),
+        ("--bytes", "", "N", "bytes to capture per packet; 96 by default"),
+        ("--all", "-a", "", "also print bare ACKs"),
         _ALLOW_HELPER,
         _JSON,
         _TIMEOUT,
@@ -69,30 +71,30 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _TIMEOUT,
     ),
     "exec": (
-        ("--node", "", "NODE", "on this node; required where several have that name"),
-        ("--interactive", "-i", "", "pass stdin on"),
+        ("--node", "", "NODE", "on this node; required if the name is ambiguous"),
+        ("--interactive", "-i", "", "forward stdin"),
         ("--tty", "-t", "", "allocate a terminal"),
         ("--user", "-u", "USER", "as this user, or user:group"),
         ("--workdir", "-w", "DIR", "in this directory"),
         ("--env", "-e", "NAME=VALUE", "environment variable; NAME alone takes the local value"),
         ("--privileged", "", "", "with all capabilities"),
         _YES,
-        ("--tools", "", "", "in its network only, with the programs of its node or of tools_image"),
+        ("--tools", "", "", "debug shell in its network namespace, with the node's tools or tools_image"),
         _ALLOW_HELPER,
-        ("--all", "", "", "on all replicas of a service; equal output is shown once"),
-        ("--nodes", "", "", "on the nodes themselves over SSH, not in containers; with --node on one"),
+        ("--all", "", "", "on all replicas of a service; identical output is shown once"),
+        ("--nodes", "", "", "on the nodes themselves over SSH, not in containers; add --node to select one"),
         ("--json", "", "", "with --all and --nodes: one JSON object per replica or node"),
         _TIMEOUT,
     ),
     "compose": (_TIMEOUT,),
     "cp": (
-        ("--node", "", "NODE", "on this node; required where several have that name"),
+        ("--node", "", "NODE", "on this node; required if the name is ambiguous"),
         ("--follow-link", "-L", "", "if the source is a link, copy what it points to"),
         (
             "--archive",
             "-a",
             "",
-            "copied-in files belong to the container's user, if it has one, instead of their owner",
+            "files copied in are owned by the container's user, if it has one, instead of their original owner",
         ),
         ("--quiet", "-q", "", "print no progress and no summary"),
         ("--yes", "-y", "", "do not ask before a file is overwritten in place"),
@@ -100,16 +102,16 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
         _TIMEOUT,
     ),
     "forward": (
-        ("--node", "", "NODE", "on this node; required where several have that name"),
+        ("--node", "", "NODE", "on this node; required if the name is ambiguous"),
         ("--port", "", "PORT", "the container's port, instead of PORT[:LOCAL]"),
         ("--local", "", "PORT", "the port on this machine"),
         ("--all-users", "", "", "let every user of this machine connect; on Linux only you can by default"),
-        ("--address", "", "ADDRESS", "address to listen on here; 127.0.0.1 by default, 0.0.0.0 lets everyone in"),
+        ("--address", "", "ADDRESS", "local address to listen on; 127.0.0.1 by default, 0.0.0.0 lets anyone connect"),
         _YES,
         _TIMEOUT,
     ),
-    "config": (("--sample", "", "", "print a sample; unedited it changes nothing"),),
-    "completion": (("--line", "", "", "complete the command line on stdin; the scripts call this"),),
+    "config": (("--sample", "", "", "print a sample file; it has no effect until edited"),),
+    "completion": (("--line", "", "", "complete the command line on stdin; used by the completion scripts"),),
     "man": (),
     "plan": (
         _NODE,
@@ -119,14 +121,14 @@ OPTIONS: dict[str, tuple[Option, ...]] = {
     "do": (
         _NODE,
         ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
-        ("--confirm", "", "NAME", "the name to type in, for production and for the loss of quorum"),
+        ("--confirm", "", "NAME", "confirm by name; required for production or loss of quorum"),
         ("--without-journal", "", "", "send it even if the journal cannot be written, with a warning"),
         ("--json", "", "", "the outcome as one JSON object: outcome, text, seconds, ids"),
         _TIMEOUT,
     ),
     "recover": (
         ("--yes", "-y", "", "do not ask; a context marked production still requires --confirm for risky changes"),
-        ("--confirm", "", "NAME", "the word to type in, for production: finish or undo"),
+        ("--confirm", "", "NAME", "the confirmation word for production: finish or undo"),
         ("--without-journal", "", "", "send it even if the journal cannot be written, with a warning"),
         _JSON,
         _TIMEOUT,
@@ -148,87 +150,90 @@ _USAGE = {
     "do": "[options] -- docker COMMAND ...",
     "recover": "[options] [finish|undo|discard [ID]]",
 }
-_CODES = "Exit code: 0, 1 no answer, 2 usage, 3 some nodes could not be asked (see stderr).\n"
+_CODES = "Exit code: 0 success, 1 no response, 2 usage, 3 some nodes were unreachable (see stderr).\n"
 _NOTES = {
     "recover": (
-        "Without a word it lists the changes of several steps that were interrupted in this cluster, each with the\n"
-        "plans that finish and undo it. discard forgets one and changes nothing. ID is needed if there are several.\n"
-        "Exit code: 0 none is unfinished, or it is done; 1 one is listed, or it failed; 2 usage or not confirmed.\n"
+        "Without arguments, lists this cluster's interrupted multi-step changes, each with plans to finish or "
+        "undo it.\ndiscard deletes the record and changes nothing else. ID is required if there are several.\nExit "
+        "code: 0 nothing is unfinished, or success; 1 a change is listed, or failure; 2 usage or not confirmed.\n"
     ),
     "exec": (
-        "Without a command it opens a shell on a terminal: bash, ash, then sh; ctrl+] leaves it. Of a service it\n"
-        "takes the healthiest replica. The exit code is the command's own; 126 it cannot be executed, 127 it was\n"
-        "not found, 1 it could not be started, 2 wrong usage or an ambiguous name. With --all and --nodes it is the\n"
-        "highest of all, or 3 if some could not be asked.\n"
-        "With --nodes a COMMAND of one word is a shell command line: --nodes -- 'df -h / | tail -1'.\n"
+        "Without a command, opens a shell on a terminal (bash, else ash or sh); ctrl+] detaches. For a service, uses\n"
+        "the healthiest replica. The exit code is the command's own, or 126 not executable, 127 not found, 1 failed\n"
+        "to start, 2 usage or an ambiguous name. With --all and --nodes it is the highest exit code, or 3 if some\n"
+        "targets were unreachable.\nWith --nodes, a single-argument COMMAND is a shell command line: "
+        "--nodes -- 'df -h / | tail -1'.\n"
     ),
     "plan": (
-        "Changes nothing: shows the effects, warnings and requests of a docker command. With --json only the exact\n"
-        "requests; with --help after the docker command, its flags.\n"
-        "Exit code: 0, 1 the engine did not answer, 2 the line is wrong.\n"
+        "Changes nothing: shows the effects, warnings and requests of a docker command. With --json only the "
+        "exact\nrequests; with --help after the docker command, its flags.\nExit code: 0 success, "
+        "1 the engine did not respond, 2 invalid command.\n"
     ),
     "do": (
-        "Sends the same requests as the docker CLI and waits until the change has converged; with -d in the docker\n"
-        "command only until the engine has accepted it. It asks before it stops anything, and shows the plan where\n"
-        "data or quorum may be lost. Each change is recorded in the journal.\n"
-        "Exit code: 0 converged, 1 refused or failing, 2 wrong command or not confirmed, 3 sent with unknown\n"
-        "outcome: it is not sent again.\n"
+        "Sends the same requests as the docker CLI and waits until the change has converged; with -d in the "
+        "docker\ncommand, only until the engine has accepted it. Asks before stopping anything, and shows the plan "
+        "if data\nor quorum may be lost. Each change is recorded in the journal.\nExit code: 0 converged, 1 refused "
+        "or failing, 2 invalid command or not confirmed, 3 sent with unknown\noutcome (it is not retried).\n"
     ),
     "compose": (
-        "Writes FILE, by default STACK.yaml, with the content of its configs beside it; overwrites nothing. Secrets\n"
-        "stay in the swarm: the file names them as external.\n"
-        "Exit code: 0, 1 it cannot be written, 2 usage.\n"
+        "Writes FILE (STACK.yaml by default) and the contents of its configs next to it; overwrites nothing. "
+        "Secrets\nstay in the swarm: the file declares them as external.\nExit code: 0 success, "
+        "1 the file cannot be written, 2 usage.\n"
     ),
     "cp": (
-        "Copies a file or folder like docker cp, for a container, task or service on any node; the image needs no\n"
-        "program for it. A copy appears when it is whole. A file is replaced; a folder, link or device never is.\n"
-        "SOURCE/. copies the contents of a folder into another one, LINK/ the folder that a link points to.\n"
-        "Exit code: 0, 1 it failed (the message says what has changed, if anything), 2 usage or not confirmed.\n"
+        "Copies a file or directory like docker cp, for a container, task or service on any node; the image needs\n"
+        "no tools. A copy appears only once it is complete. Files are replaced; directories, links and devices\n"
+        "never are. SOURCE/. copies the contents of a directory, LINK/ the directory that a link points to.\n"
+        "Exit code: 0 success, 1 failure (the message says what has changed, if anything), "
+        "2 usage or not confirmed.\n"
     ),
     "forward": (
-        "Makes TCP ports of a container on any node reachable on this machine, until ctrl-c. The image needs no\n"
-        "program for it. Without LOCAL the port has the same number here (80 becomes 8080), or a free one.\n"
-        "The container's port comes first, unlike in docker and kubectl: 80:8080 is --port 80 --local 8080.\n"
-        "Exit code: 130 ended by ctrl-c, 1 the port is not reached, 2 usage.\n"
+        "Forwards TCP ports of a container on any node to this machine, until ctrl-c. The image needs no "
+        "tools.\nWithout LOCAL, the local port is the same number (80 becomes 8080), or a free one.\nThe "
+        "container's port comes first, unlike in docker and kubectl: 80:8080 is --port 80 --local 8080.\nExit code: "
+        "130 stopped by ctrl-c, 1 the port is unreachable, 2 usage.\n"
     ),
     "completion": (
-        "The .deb sets it up. Elsewhere, put one of these lines into the shell's start file:\n"
+        "The .deb sets this up. Otherwise, add one of these lines to your shell's startup file:\n"
         "  source <(dnet-tui completion bash)\n"
         "  source <(dnet-tui completion zsh)\n"
         "  dnet-tui completion fish | source\n"
     ),
     "man": "To read it: dnet-tui man | man -l -\n",
-    "config": "Exit code: 0, 1 the configuration has errors, 2 usage.\n",
+    "config": "Exit code: 0 valid, 1 the configuration has errors, 2 usage.\n",
     "check": (
-        "Puts what needs attention, as the Overview lists it, on one line for Nagios and its like:\n"
-        "  CRITICAL shop_worker 1/4, observe_loki 0/1\n"
-        "CHECK is replicas, updates, nodes, quorum, certificate, networks, ports, health, disk or load; without\n"
-        "one, all are made. A service of which nothing runs is critical. Other nodes are asked over SSH for their\n"
-        "containers, disks and load; where that fails only the checks of these are unknown, if asked for by name.\n"
-        "Exit code: 0 ok, 1 warning, 2 critical, 3 unknown: no answer, wrong usage too.\n"
+        "Prints what needs attention, as listed in the Overview, on one line for Nagios and similar tools:\n  "
+        "CRITICAL shop_worker 1/4, observe_loki 0/1\nCHECK is replicas, updates, nodes, quorum, certificate, "
+        "networks, ports, health, disk or load; by default,\nall are run. A service with no running replica is "
+        "critical. Other nodes are queried over SSH for their\ncontainers, disks and load; if that fails, the "
+        "result is unknown only if you named those checks.\n"
+        "Exit code: 0 ok, 1 warning, 2 critical, 3 unknown (no response, or a usage error).\n"
     ),
     "flows": (
-        "Tells of connections that are open, or were within the last minute; of a task, container or node by the\n"
-        "tasks at both ends. Any SSH user will do on the nodes; reading connections takes Python there.\n" + _CODES
+        (
+            "Lists connections that are open or were open in the last minute; for a task, container or node, "
+            "shows the\ntasks at both ends. Works with any SSH user, but requires Python on the nodes.\n"
+        )
+        + _CODES
     ),
     "trace": (
-        "FROM is a service, task, container or node; TO too, or an address outside. Without PORT, those that TO\n"
-        "listens on are tried. Every hop is tested from FROM's own network.\n"
-        "Exit code: 0 reached, 1 not reached, 2 usage, 3 it could not be found out.\n"
+        "FROM is a service, task, container or node; TO is one of those or an external address. Without PORT, "
+        "the\nports that TO listens on are tried. Every hop is tested from FROM's own network namespace.\nExit "
+        "code: 0 reachable, 1 unreachable, 2 usage, 3 inconclusive.\n"
     ),
     "capture": (
-        "Catches what all running containers of a name send and receive, until ctrl-c or a full file; of several\n"
-        "names what passes between them, of a network what passes there. A packet that was caught at both ends is\n"
-        "told once, with whether it arrived: yes, lost, or missed for want of room.\n"
-        "Exit code: 130 ended by ctrl-c, 0 the file is full, 1 nothing can be caught, 2 usage, 3 the file is full,\n"
-        "but some containers were not listened at (see stderr).\n"
+        "Captures the traffic of the named object's running containers, until ctrl-c or the file is full. "
+        "With\nseveral names, captures the traffic between them; with a network, the traffic on it. A packet "
+        "captured at\nboth ends is shown once, with its arrival status: yes, lost, or missed because the buffer was "
+        "full.\nExit code: 130 stopped by ctrl-c, 0 the file is full, 1 nothing can be captured, 2 usage, "
+        "3 the file is\nfull, but some containers were not captured (see stderr).\n"
     ),
     "doctor": (
-        "Sends small packets between all nodes, and asks containers' name servers; changes nothing. It needs root on\n"
-        "the nodes: by SSH, by sudo where the configuration allows it, or by --allow-helper.\n"
-        "Exit code: 0 healthy, 1 findings, 2 usage, 3 no answer, or nothing found while some nodes were not seen.\n"
+        "Sends small packets between all nodes and queries the containers' DNS servers; changes nothing. Needs "
+        "root\non the nodes: through SSH, sudo (if the configuration allows it) or --allow-helper.\nExit code: "
+        "0 healthy, 1 findings, 2 usage, 3 no response, or no findings but some nodes were not checked.\n"
     ),
-    "events": "Without --since: the last hour, as far as the engines remember it; with --follow only new events.\n",
+    "events": "Without --since: the last hour, as far as the engines still have it; with --follow only new events.\n",
 }
 #: Sub-commands that take a docker command.
 DOCKER_LINES = ("plan", "do")
@@ -240,7 +245,7 @@ _DURATION = re.compile(r"(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\
 
 @dataclass(slots=True)
 class Arguments:
-    """Parsed arguments. Times are in seconds."""
+    """Parsed command-line arguments of a non-interactive sub-command, such as ``dnet-tui ps``. Times are in seconds."""
 
     command: str
     all: bool = False
@@ -270,7 +275,9 @@ class Arguments:
     env: tuple[str, ...] = ()
     privileged: bool = False
     nodes: bool = False
-    """True to run on the machines themselves, without ``target``."""
+    """Whether ``exec`` runs its command on the swarm's hosts instead of in a container (``--nodes``). If so, there is
+    no ``target``.
+    """
     positionals: tuple[str, ...] = ()
     """For ``exec``, the command to run (empty for a shell).
 
@@ -281,7 +288,7 @@ class Arguments:
     sample: bool = False
     line: bool = False
     tools: bool = False
-    """True to run in the container's network namespace only."""
+    """Whether to open a debug shell in the container's network namespace (``--tools``)."""
     without_journal: bool = False
     follow_link: bool = False
     archive: bool = False
@@ -292,7 +299,7 @@ def parse(options: StartOptions) -> Arguments:
     """Parses the sub-command's arguments; global options are set in ``options``. Raises ``UsageError``."""
     for name in ("view", "theme", "demo_if_none"):
         if getattr(options, name):
-            raise UsageError(f"--{name.replace('_', '-')} is for the screen, not for {options.command}")
+            raise UsageError(f"--{name.replace('_', '-')} applies to the interactive UI, not to {options.command}")
     args = Arguments(options.command)
     rest = list(options.args)
     while rest:
@@ -354,7 +361,7 @@ def _option(options: StartOptions, args: Arguments, arg: str, rest: list[str]) -
 
 
 def _short_options(args: Arguments, rows: tuple[Option, ...], arg: str, rest: list[str]) -> bool:
-    """Reads ``-it``, ``-uroot``, ``-itu root``: combined switches, the last one with a value."""
+    """Parses combined short options (``-it``, ``-uroot``, ``-itu root``). Only the last may take a value."""
     short = {row[1][1:]: row for row in rows if row[1]}
     if arg[1] not in short:
         return False
@@ -408,7 +415,7 @@ def _check(args: Arguments) -> None:
     if args.tools:
         for name in ("all", "nodes", "user", "workdir", "env", "privileged"):
             if getattr(args, name):
-                raise UsageError(f"--tools runs as root, beside the container; omit --{name}")
+                raise UsageError(f"--tools runs as root, outside the container; omit --{name}")
     if args.nodes:
         _check_nodes(args)
         return
@@ -444,7 +451,7 @@ def _seconds(text: str, name: str) -> float:
 
 
 def since(text: str, now: float) -> float:
-    """Parses a duration ago (``10m``), a date and time, or a Unix timestamp into seconds since the epoch.
+    """Parses a relative time (``10m``), a date and time, or a Unix timestamp into seconds since the epoch.
 
     A time without a zone is local. Raises ``UsageError``.
     """
@@ -461,7 +468,10 @@ def since(text: str, now: float) -> float:
 
 
 def usage(command: str) -> str:
-    """Returns the usage line after the command's name. Shell completion derives the argument kinds from it."""
+    """Returns the part of a usage line that follows the command's name, such as ``[options] STACK [FILE]``.
+
+    Shell completion derives the argument kinds from this text.
+    """
     return _USAGE.get(command, "[options]")
 
 

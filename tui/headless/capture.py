@@ -1,4 +1,4 @@
-"""``capture``: packets of containers as lines, or as a file for tcpdump and Wireshark."""
+"""``capture``: prints container packets one per line, or writes them to a file for tcpdump and Wireshark."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _MAX_PACKETS = 50_000
 
 
 async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style) -> int:
-    """Captures until interrupted or the file is full.
+    """Runs ``dnet-tui capture``: captures packets until the user interrupts or the output file is full.
 
     Returns the exit code; raises ``UsageError`` or ``BackendError``.
     """
@@ -47,7 +47,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
         result = await watch.settle(_NEED, args.timeout)
     containers = running(result.snapshot, keys)
     if not containers:
-        raise BackendError(f"no container of {' and '.join(args.positionals)} runs.")
+        raise BackendError(f"no container of {' and '.join(args.positionals)} is running.")
     inaccessible = [one.method is None for one in await start_probes(cluster, set(containers.values()))]
     if all(inaccessible):
         return 1
@@ -72,7 +72,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
 
 
 class _PacketPrinter:
-    """Prints packets in order, each as soon as its delivery status is known."""
+    """Prints captured packets in order, each as soon as it is known whether it reached its destination."""
 
     def __init__(self, capture: Capture, args: Arguments, style: plain.Style) -> None:
         self._buffer, self._args, self._style, self._next = capture.packet_log, args, style, 0

@@ -1,4 +1,4 @@
-"""``check``: one line and an exit code for monitoring, from what "Needs attention" on the screen lists."""
+"""``check``: a status line and an exit code for monitoring, based on the UI's "Needs attention" findings."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ _MAX_LINE_LENGTH = 1000
 
 
 def unknown(why: str, as_json: bool) -> int:
-    """Prints an UNKNOWN status and returns its exit code."""
+    """Prints a Nagios-style ``UNKNOWN`` status with the reason ``why``, and returns its exit code, 3."""
     return _write("UNKNOWN", why, as_json)
 
 
@@ -62,7 +62,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
     """
     names = tuple(dict.fromkeys(args.positionals)) or tuple(CHECKS)
     if wrong := next((name for name in names if name not in CHECKS), ""):
-        raise UsageError(f"there is no check {wrong}; checks are {', '.join(CHECKS)}")
+        raise UsageError(f"unknown check {wrong}; available checks: {', '.join(CHECKS)}")
     kinds = frozenset({Kind.NODE, Kind.SERVICE}).union(*(CHECKS[name] for name in names))
     deadline, node_timeout = time.monotonic() + args.timeout, max(2.0, args.timeout - _RESERVE)
     # Collect metrics from the start, so that a hanging node does not use up the others' time.
@@ -91,22 +91,22 @@ async def run(cluster: Cluster, args: Arguments) -> int:
             limit = left if _MEASURED.intersection(args.positionals) else min(left, node_timeout)
             skipped = (*skipped, *await wait_for_metrics(cluster, watch, limit))
             if names == ("disk",):  # this check needs no container list
-                read = {id for id, load in cluster.snapshot.load.items() if load.at}
-                skipped = tuple(one for one in skipped if one.node_id not in read)
+                measured_nodes = {id for id, load in cluster.snapshot.load.items() if load.at}
+                skipped = tuple(one for one in skipped if one.node_id not in measured_nodes)
         while (lacks := "certificate" in names and _lacks_settings(cluster.snapshot)) and deadline > time.monotonic():
-            await watch.change(deadline - time.monotonic())
+            await watch.wait_for_change(deadline - time.monotonic())
     snapshot, now = cluster.snapshot, time.time()
     relevant = [f for f in findings(snapshot, now) if f.check in names and f.severity in ("err", "warn")]
     missing = [*dict.fromkeys(node.node or "other nodes" for node in skipped)]
-    caveat = f"not asked: {listing(missing)}" if missing else ""
+    caveat = f"not checked: {listing(missing)}" if missing else ""
     if "disk" in names:
         loads = snapshot.load.items()
         unmeasured = sorted(snapshot.node_name(id) for id, one in loads if one.at and not one.disk)
         if unmeasured:
-            more = f"disk not measured, which takes Python or awk there: {listing(unmeasured)}"
+            more = f"disk not measured (needs Python or awk on the node): {listing(unmeasured)}"
             missing, caveat = [*dict.fromkeys((*missing, *unmeasured))], "; ".join(filter(None, (caveat, more)))
     unknown_reason = "" if _LOCAL.issuperset(names) else _why_swarm_unknown(snapshot)
-    unknown_reason = unknown_reason or ("the engine did not tell when its certificate ends" if lacks else "")
+    unknown_reason = unknown_reason or ("the engine did not report when its certificate expires" if lacks else "")
     if any(_is_critical(f, snapshot, now) for f in relevant):
         status = "CRITICAL"
     elif relevant:
@@ -137,7 +137,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
         }
         for f in relevant
     ]
-    return _write(status, text, args.json, checks=[*names], problems=problems, unasked=[*missing])
+    return _write(status, text, args.json, checks=[*names], problems=problems, unasked=[*missing], skipped=[*missing])
 
 
 def _write(status: str, text: str, as_json: bool, **more: Json) -> int:
@@ -156,7 +156,7 @@ def _lacks_settings(snapshot: Snapshot) -> bool:
 def _why_swarm_unknown(snapshot: Snapshot) -> str:
     """Returns why the swarm's state is unknown; empty if it is known."""
     if not snapshot.in_swarm:
-        return f"this engine is in no swarm; it has the checks {listing(sorted(_LOCAL))}"
+        return f"this engine is not in a swarm; available checks: {listing(sorted(_LOCAL))}"
     return snapshot.manager_problem
 
 
@@ -167,7 +167,7 @@ def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
 
 
 def _brief(finding: Finding, snapshot: Snapshot, now: float) -> str:
-    """``shop_worker 1/4``, ``worker-5 down (heartbeat failure)``."""
+    """Summarises a finding, such as ``shop_worker 1/4`` or ``worker-5 down (heartbeat failure)``."""
     first, _, rest = finding.message.partition("; ")
     if finding.check in ("replicas", "updates"):
         health = services_health(snapshot, now)[finding.key.id]

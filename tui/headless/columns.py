@@ -1,6 +1,7 @@
-"""Cells of the plain tables, built from the same records as the JSON and selected by ``TableSpec.printed``.
+"""Formats the cells of plain-text tables from the same records as the JSON output.
 
-No cell is empty and only the last may contain spaces, so that ``awk`` can split the columns.
+``TableSpec.printed`` selects the columns. No cell is empty and only the last may contain spaces, so that ``awk`` can
+split the columns.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ _TONES = {"unhealthy": "err", "exited": "muted", "dead": "err", "rejected": "err
 
 
 def write(records: Iterable[Record], printed: str, args: Arguments, style: plain.Style, now: float = 0.0) -> None:
-    """Prints records: as JSON, or as a table with the columns of ``printed``."""
+    """Prints records as JSON lines or as a table. ``printed`` lists the table's column names, separated by spaces."""
     if args.json:
         for record in records:
             plain.record(record)
@@ -71,13 +72,16 @@ def write(records: Iterable[Record], printed: str, args: Arguments, style: plain
 
 
 def columns(printed: str, wide: bool) -> tuple[list[str], str]:
-    """(names, alignment of each as ``l`` or ``r``) of the columns in ``TableSpec.printed``."""
+    """Parses a space-separated column list into the names and their alignments (``l`` or ``r`` for each).
+
+    A name that ends in ``+`` is included only if ``wide`` is set.
+    """
     names = [name.rstrip("+") for name in printed.split() if wide or not name.endswith("+")]
     return names, "".join("r" if name in _RIGHT else "l" for name in names)
 
 
 def cells(names: list[str], record: Record, now: float) -> list[Line]:
-    """Returns a row's cells. Empty cells become ``-``, and spaces become ``_`` except in the last."""
+    """Returns a record's table cells. An empty cell is ``-``; spaces become ``_`` except in the last column."""
     out: list[Line] = []
     for name in names:
         field = _FIELDS.get(name, name)
@@ -100,7 +104,7 @@ def _text(value: Any) -> str:
 
 
 def _item(value: Any) -> str:
-    """Text of a list item: a name, a subnet, an address or a port."""
+    """Formats one item of a list-valued cell: a name, a subnet, an address or a port."""
     match value:
         case {"subnet": str(subnet)}:
             return subnet

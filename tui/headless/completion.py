@@ -1,7 +1,8 @@
 """``dnet-tui completion``: completes command lines in bash, zsh and fish.
 
-The shell scripts know no options. They pass the line to ``completion --line``, which completes from the option tables
-and with names from an engine on a unix socket. Other engines are never queried, because SSH might prompt.
+The shell scripts contain no option lists. They pass the line to ``completion --line``, which completes options from the
+option tables and object names from an engine on a unix socket. Other engines are never queried, because SSH might
+prompt.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ def run(args: Arguments) -> int:
 
 
 def completions(line: str) -> list[_Completion]:
-    """Completes the last word of a line, which begins with the program's name."""
+    """Returns the (completion, description) pairs for the last word of a shell line, such as ``dnet-tui exec we``."""
     if _REDIRECTING.search(line):
         return [_PATHS]
     for closing in ("", "'", '"'):
@@ -67,15 +68,15 @@ def completions(line: str) -> list[_Completion]:
     else:
         return []
     typed = last[:-1]
-    candidates = dict(_Line(words).candidates(typed))
+    candidates = dict(_TypedCommand(words).candidates(typed))
     matching = [
         (word, about) for word, about in candidates.items() if word.startswith(typed) and _PLAIN.fullmatch(word)
     ]
     return matching or [_PATHS] * (_PATHS[0] in candidates)
 
 
-class _Line:
-    """The already complete words of a command line."""
+class _TypedCommand:
+    """Parses the part of a shell command line that precedes the word being completed."""
 
     def __init__(self, words: list[str]) -> None:
         self._options = StartOptions()
@@ -83,7 +84,7 @@ class _Line:
         self._arguments: list[str] = []
         self._pending_option: Option | None = None
         self._ended = False
-        """True where no option of ours can follow."""
+        """True once the remaining words can no longer be dnet-tui options."""
         for word in words:
             self._take(word)
 
@@ -124,7 +125,7 @@ class _Line:
             self._arguments.append(row[0])  # it takes the place of exec's target
 
     def candidates(self, typed: str) -> Iterable[_Completion]:
-        """Lists what may follow, without filtering by ``typed``."""
+        """Returns the completions for the word being typed. The caller filters them by the prefix ``typed``."""
         command = self._options.command
         if self._pending_option is not None:
             return self._values(self._pending_option)
@@ -147,7 +148,7 @@ class _Line:
         return self._names(self._next_placeholder())
 
     def _next_placeholder(self) -> str:
-        """Finds the next argument in the command's usage line: ``SERVICE|TASK|CONTAINER``."""
+        """Returns the usage-line placeholder of the next argument, such as ``SERVICE|TASK|CONTAINER``."""
         usage = arguments.usage(self._options.command).partition("\n")[0].partition("[--")[0]
         slots = [word.strip("[]").partition("[")[0] for word in usage.split()[1:]]
         if slots[-1:] == ["..."]:
@@ -167,7 +168,7 @@ class _Line:
         return self._names(row[2])
 
     def _names(self, placeholder: str) -> Iterator[_Completion]:
-        """Lists the values for a usage placeholder or an option's metavar; ``a|b`` yields ``a`` and ``b``."""
+        """Yields completions for a usage placeholder: service names for ``SERVICE``, ``a`` and ``b`` for ``a|b``."""
         kinds = _PLACEHOLDER_KINDS.get(placeholder, placeholder).split("|")
         yield from ((kind, "") for kind in kinds if kind.islower() and len(kinds) > 1)
         if placeholder in ("PATH", "FILE"):
@@ -185,21 +186,26 @@ class _Line:
                     yield container_name(obj, snapshot) if kind == "CONTAINER" else obj.name, kind.lower()
 
     def _docker(self, typed: str) -> Iterable[_Completion]:
-        """Completes a docker command as the ``:`` line does."""
+        """Completes the docker command given to ``plan`` or ``do``, as the UI's ``:`` command line does."""
         from backends.change.candidates import CompletionContext
         from backends.change.cli.flags import Source
         from backends.change.completion import complete
+        from backends.change.verbs import NOUNS
+        from backends.model import EMPTY
 
         if not self._arguments and "docker".startswith(typed):
             return [("docker", "a docker command that changes something")]
         text = f"{quoting.join(self._arguments)} {typed and quoting.quote(typed)}"
-        result = complete(text, len(text), CompletionContext(self._snapshot("containers", "tree", "images")))
+        words = self._arguments[self._arguments[:1] == ["docker"] :]
+        is_flag, is_verb = typed.startswith("-") and "=" not in typed, len(words) < 2 and {*words} <= {*NOUNS}
+        snapshot = EMPTY if is_flag or is_verb else self._snapshot("containers", "tree", "images")
+        result = complete(text, len(text), CompletionContext(snapshot))
         if result.source is Source.FILE:
             return [_PATHS]
         return ((one.text, one.detail) for one in result.candidates if not one.creates)
 
     def _snapshot(self, *views: str) -> Snapshot:
-        """Fetches the objects of some views; empty if the engine is remote or too slow."""
+        """Fetches the objects of the given views. The snapshot is empty if the engine is remote or too slow."""
         from backends.first_snapshot import first_snapshot
         from backends.model import EMPTY, Kind
         from tui.start.first_requests import first_kinds, send_first_requests

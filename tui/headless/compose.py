@@ -16,7 +16,7 @@ from tui.text.clean import clean
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
     """Runs ``compose`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     if len(args.positionals) not in (1, 2):
-        raise UsageError("compose takes the name of a stack, and a file to write")
+        raise UsageError("compose takes a stack name and an optional output file")
     with ClusterWatch(connection.cluster) as watch:
         await watch.settle(Need(frozenset()), args.timeout)
     stack, *files = args.positionals
@@ -25,11 +25,11 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     try:
         compose.write(path)
     except FileExistsError as error:
-        raise UsageError(f"{error.filename} is there already; name another file") from None
+        raise UsageError(f"{error.filename} already exists; choose another file") from None
     except OSError as error:
         plain.print_message(f"{error.filename or path} cannot be written: {error.strerror}.")
         return 1
-    for text in compose.lost:
-        plain.print_message(f"left out: {text}")
+    for text in compose.not_exported:
+        plain.print_message(f"omitted: {text}")
     plain.write(clean(str(path)) + "\n")
     return 0

@@ -1,4 +1,4 @@
-"""``dnet-tui config``: path of the configuration, errors in it, and a sample."""
+"""``dnet-tui config``: prints the configuration file's path and errors, or a sample configuration."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SAMPLE = Path(__file__).parents[1].joinpath("config.example.toml")
 
 
 def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool) -> int:
-    """Prints the path in use and errors, or the sample; returns the exit code."""
+    """Prints the configuration file's path and errors or, with ``sample``, a sample file. Returns the exit code."""
     if sample:
         plain.write(SAMPLE.read_text(encoding="utf-8"))
         return 0
@@ -25,7 +25,7 @@ def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool
     errors = [*map(str, problems), *keymap_of(settings)[1]]
     for text in errors:
         plain.write(f"{clean(text)}\n")
-    if settings.misread:
+    if settings.readonly_reason:
         plain.write("All changes are refused until this is fixed.\n")
     context_names = {entry.name.casefold() for entry in list_contexts(os.environ, Path(folders.home()))}
     for name in settings.contexts:

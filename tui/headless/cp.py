@@ -68,7 +68,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     except Declined as declined:
         raise UsageError(str(declined)) from None
     except asyncio.CancelledError as cancelled:
-        plain.print_message(f"cancelled. {str(cancelled) or 'Nothing of it is left.'}")
+        plain.print_message(f"cancelled. {str(cancelled) or 'No partial copy remains.'}")
         raise
     except OSError as error:
         plain.print_message(f"{error} Nothing was copied.")
@@ -79,7 +79,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             with contextlib.suppress(asyncio.CancelledError):
                 await progress_task
     for text in progress.skipped:
-        plain.print_message(f"left out: {text}")
+        plain.print_message(f"skipped: {text}")
     if progress.warning:
         plain.print_message(progress.warning)
     if not args.quiet:
@@ -88,15 +88,15 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
-    """Asks for confirmation before overwriting, as ``do`` does. Raises ``Declined``."""
+    """Asks the user before a risky overwrite, or any overwrite in production. Raises ``Declined`` if not confirmed."""
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:
         if args.confirm != name:
-            raise Declined(f"--confirm has to be {name}, since this context is marked production.")
+            raise Declined(f"--confirm must be {name}, because this context is marked production.")
     elif production or (overwrite.risk and not args.yes):
         why = "This context is marked production"
         if not (os.isatty(0) and os.isatty(2)):
-            need = f"{why}; it needs --confirm {name}" if production else "There is no terminal to ask; use --yes"
+            need = f"{why}; it needs --confirm {name}" if production else "No terminal to confirm on; use --yes"
             raise Declined(f"{loss} {need}.")
         plain.note(loss)
         reply = await _prompt(f"{why}. Type {name}: " if production else "Overwrite in place? [y/N] ")

@@ -1,4 +1,4 @@
-"""``do``: runs a docker command and waits until it has converged."""
+"""``do``: runs a docker command and waits until the cluster reaches the requested state."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
-    """The user's journal; the demo's is in memory."""
+    """Returns the journal that records changes: a file in the user's state directory, or in memory for the demo."""
 
     async def without_journal(error: OSError) -> bool:
         """Decides whether to send a change that cannot be recorded in the journal."""
@@ -57,7 +57,7 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
 
 
 async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> int:
-    """Confirms and applies a change, or all parts of an ``AllOrNone``. Returns the exit code."""
+    """Asks for confirmation if needed, applies the batch's changes and prints the result. Returns the exit code."""
     changer, prepared = batch.parts[0][0], batch.whole
     plan = prepared.plan
     if prepared.changes:
@@ -119,7 +119,7 @@ def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
         return True
     if not _is_terminal():
         message = plan.message[0].lower() + plan.message[1:]
-        raise UsageError(f"{plan.title}: {message} There is no terminal to ask; use --yes")
+        raise UsageError(f"{plan.title}: {message} No terminal to confirm on; use --yes")
     if plan.verdict is ConfirmationLevel.CONFIRM:
         _note_plan(plan)
         return _prompt(f"{plan.title}? Type yes: ") == "yes"
@@ -127,10 +127,10 @@ def _confirm(plan: Plan, args: Arguments, production: bool) -> bool:
 
 
 def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
-    why = "it would leave the swarm without a majority" if plan.fatal else "this context is marked production"
+    why = "the swarm would lose quorum" if plan.fatal else "this context is marked production"
     if args.confirm:
         if args.confirm != plan.confirmation_text:
-            raise UsageError(f"--confirm has to be {plan.confirmation_text}, since {why}")
+            raise UsageError(f"--confirm must be {plan.confirmation_text}, because {why}")
         return True
     if not _is_terminal():
         instead = ", not --yes" if args.yes else ""
@@ -158,7 +158,7 @@ def _prompt(question: str, *, exactly: bool = False) -> str:
 
 
 def _note_cancelled(batch: Batch) -> None:
-    """Records the cancellation in the journal. A write error is only printed."""
+    """Records the cancelled change in the journal. If the journal cannot be written, prints the error."""
     try:
         batch.record_unsent(Ending.CANCELLED)
     except OSError as error:
@@ -182,7 +182,7 @@ def _show_result(result: ChangeResult, args: Arguments) -> None:
 
 
 def _show_secrets(outcome: Outcome) -> None:
-    """Prints the join commands, keys and certificates that the docker CLI would; with ``-q``, only the token."""
+    """Prints join commands, keys and certificates as the docker CLI does. With ``-q``, prints only the token."""
     for name in ("worker", "manager", "unlock-key", "certificate", *outcome.request.subjects):
         text = outcome.output.get(name, "")
         if text and name in ("worker", "manager") and outcome.request.options.flag("quiet"):

@@ -20,7 +20,10 @@ _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style) -> int:
-    """Prints the findings and returns the exit code. Raises ``BackendError`` if there is no response."""
+    """Diagnoses the swarm's networks, prints the problems found and returns the exit code.
+
+    Raises ``BackendError`` if the engine does not respond.
+    """
     cluster = connection.cluster
     with ClusterWatch(cluster) as watch:
         cluster.watch(Interest(kinds=_KINDS))
@@ -44,7 +47,6 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
 
 
 def record(fault: NetworkFault) -> dict[str, Json]:
-    """Returns a finding as a JSON record."""
     return {
         "cause": fault.cause.value,
         "sentence": fault.message,
@@ -52,6 +54,9 @@ def record(fault: NetworkFault) -> dict[str, Json]:
         "mend_on": fault.fix_on,
         "where": {**fault.where.record()},
         "evidence": list(fault.evidence),
+        "message": fault.message,
+        "fix": fault.fix,
+        "fix_on": fault.fix_on,
     }
 
 

@@ -71,7 +71,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     now = time.time()
     since = arguments.since(args.since, now) if args.since else (now if args.follow else now - HISTORY)
     if now - since > HISTORY + 1:
-        raise UsageError(f"--since goes back {duration(HISTORY)} at most: engines remember few events")
+        raise UsageError(f"--since can go back at most {duration(HISTORY)}: engines keep only recent events")
     printer = Printer(cluster.events, args, style)
     with ClusterWatch(cluster) as watch:
         result = await watch.settle(_NEED, args.timeout)
@@ -83,8 +83,8 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
         seen = cluster.events.total
         printer.show([e for e in cluster.events.tail(seen) if e.at >= since], cluster.snapshot)
         while args.follow:
-            await watch.change()
-            await watch.gather(_BATCH_WINDOW)
+            await watch.wait_for_change()
+            await watch.debounce(_BATCH_WINDOW)
             new = cluster.events.after(seen)
             seen = cluster.events.total
             printer.show([e for e in new if e.at >= since], cluster.snapshot)
@@ -95,5 +95,5 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 
 async def _wait_for_replay(watch: ClusterWatch) -> None:
     deadline = time.monotonic() + _REPLAY_TIMEOUT
-    while await watch.change(_REPLAY_IDLE) and time.monotonic() < deadline:
+    while await watch.wait_for_change(_REPLAY_IDLE) and time.monotonic() < deadline:
         pass

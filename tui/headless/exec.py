@@ -30,22 +30,22 @@ _FORBIDDEN = ("permission denied", "exec format error", "is a directory")
 
 @runtime_checkable
 class DemuxedSession(Protocol):
-    """A session with separate stdout and stderr, as engines provide without a terminal."""
+    """An exec session with separate stdout and stderr, which Docker provides when no TTY is allocated."""
 
     async def read_stream(self) -> tuple[str, bytes]:
-        """(``stdout`` or ``stderr``, bytes); no bytes at the end."""
+        """Returns the stream name (``stdout`` or ``stderr``) and the next chunk, which is empty at EOF."""
         ...
 
 
 async def next_bytes(session: ExecSession) -> tuple[str, bytes]:
-    """The next bytes with the stream they came from; no bytes at the end."""
+    """Reads a command's next output chunk. Returns (``stdout`` or ``stderr``, data); the data is empty at EOF."""
     if isinstance(session, DemuxedSession):
         return await session.read_stream()
     return "stdout", await session.read()
 
 
 def exit_code_for(error: BackendError) -> int:
-    """The exit code for a command that could not be started."""
+    """Returns the exit code for a command that failed to start: 127 if not found, 126 if not executable, else 1."""
     text = error.original.lower()
     if isinstance(error, NoShell):
         return NOT_FOUND
@@ -58,11 +58,14 @@ def exit_code_for(error: BackendError) -> int:
 
 
 def build_request(args: Arguments) -> ExecRequest:
-    """Builds the exec request with our terminal's size. Raises ``UsageError`` if a needed terminal is missing."""
+    """Builds the exec request from the arguments and the local terminal's size.
+
+    Raises ``UsageError`` if a shell or ``-it`` is requested without a terminal.
+    """
     tty, interactive = args.tty, args.interactive
     if not args.positionals and not interactive:
         if not (os.isatty(0) and os.isatty(1)):
-            raise UsageError("a shell needs a terminal; without one give a command: dnet-tui exec NAME -- COMMAND")
+            raise UsageError("a shell needs a terminal; otherwise specify a command: dnet-tui exec NAME -- COMMAND")
         tty = interactive = True
     if tty and interactive and not os.isatty(0):
         raise UsageError("-t needs a terminal as stdin; omit it with a pipe or file")
@@ -82,16 +85,19 @@ def build_request(args: Arguments) -> ExecRequest:
 
 
 def _env(variable: str) -> str:
-    """Gives a bare ``NAME`` the local value, as docker exec does; without one the variable is removed there."""
+    """Expands ``-e NAME`` to ``NAME=value`` from the local environment, as ``docker exec`` does.
+
+    A variable that is unset locally is unset in the container.
+    """
     if variable.startswith("="):
         raise UsageError(f"-e takes NAME=VALUE, not {variable}")
     return variable if "=" in variable or variable not in os.environ else f"{variable}={os.environ[variable]}"
 
 
 async def run(cluster: Cluster, args: Arguments, tools_image: str = "") -> int:
-    """Runs the command and returns its exit code.
+    """Runs a command in the named container and returns the command's exit code.
 
-    ``tools_image`` is used for ``--tools`` if the node has it. Raises ``UsageError`` and ``BackendError``.
+    ``tools_image`` is used for ``--tools`` if the node has that image. Raises ``UsageError`` and ``BackendError``.
     """
     exec_request = build_request(args)
     with ClusterWatch(cluster) as watch:
@@ -128,7 +134,7 @@ async def _attach(session: ExecSession, exec_request: ExecRequest, name: str) ->
         if ending.problem:
             raise Disconnected(f"The connection to {name} was lost: {ending.problem}")
         if ending.detached:
-            plain.print_message(f"left {' '.join(session.command)} in {name}")
+            plain.print_message(f"disconnected from {' '.join(session.command)} in {name}")
             return HUNG_UP
         return await _exit_code(session, name)
     try:
@@ -141,7 +147,7 @@ async def _attach(session: ExecSession, exec_request: ExecRequest, name: str) ->
 
 
 async def _exit_code(session: ExecSession, name: str) -> int:
-    """Returns the exit code. If the output ends without one, the connection was lost."""
+    """Waits for the command's exit code. Raises ``Disconnected`` if the connection is lost first."""
     try:
         return await session.wait()
     except (Disconnected, TimedOut, Unreachable) as error:

@@ -49,7 +49,9 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 
 
 async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
-    """Returns (results, whether it was interrupted). Unfinished tasks get their entry from ``fallbacks``."""
+    """Awaits ``tasks`` and returns (results, interrupted). After an interrupt, each unfinished task's result is taken
+    from ``fallbacks``.
+    """
     try:
         return [*await asyncio.gather(*tasks)], False
     except asyncio.CancelledError:
@@ -62,12 +64,12 @@ async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[
 
 
 def interrupted(blank: ExecResult) -> ExecResult:
-    """Result of a command that was not waited for."""
-    return replace(blank, problem="interrupted; the command may go on", worst=130)
+    """Returns the result to report for a command interrupted by ctrl-c: a copy of ``blank`` with exit code 130."""
+    return replace(blank, problem="interrupted; the command may still be running", effective_code=130)
 
 
 def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.Style) -> None:
-    """Prints results: identical ones once, or each as JSON."""
+    """Prints the results with identical ones grouped, or each one as JSON."""
     groups = grouped(results)
     if args.json:
         for result in results:
@@ -81,12 +83,14 @@ def print_results(results: Sequence[ExecResult], args: Arguments, style: plain.S
 async def run_one(
     cluster: Cluster, key: Key, blank: ExecResult, exec_request: ExecRequest, gate: asyncio.Semaphore
 ) -> ExecResult:
-    """Runs a command in a container or task and fills in ``blank``, errors included. ``gate`` limits concurrency."""
+    """Runs a command in a container or task, and returns a copy of ``blank`` with the output or error filled in.
+    ``gate`` limits concurrency.
+    """
     async with gate:
         try:
             session = await cluster.exec(key, exec_request)
         except BackendError as error:
-            return replace(blank, problem=str(error), worst=exit_code_for(error))
+            return replace(blank, problem=str(error), effective_code=exit_code_for(error))
         output = {"stdout": bytearray(), "stderr": bytearray()}
         skipped = 0
         problem, code = "", None
@@ -110,7 +114,7 @@ async def run_one(
         stderr=bytes(output["stderr"]),
         skipped=skipped,
         problem=problem,
-        worst=1 if code is None else code,
+        effective_code=1 if code is None else code,
     )
 
 
@@ -138,7 +142,10 @@ def _record(result: ExecResult, differs: bool) -> dict[str, Json]:
 
 
 def _show(group: ResultGroup, reference: ExecResult, style: plain.Style) -> None:
-    """Prints a group and its output; ``!`` marks lines that the first group lacks."""
+    """Prints a group of replicas that gave identical output, followed by that output.
+
+    Lines that do not occur in the ``reference`` output are marked with ``!``.
+    """
     result = group.result
     status = result.problem if result.code is None else f"exit {result.code}"
     if result.code is not None and result.problem:
@@ -146,7 +153,7 @@ def _show(group: ResultGroup, reference: ExecResult, style: plain.Style) -> None
     head: Line = (
         (", ".join(member.label for member in group.results), "bold"),
         ("  ", ""),
-        (status, "err" if result.worst else "ok"),
+        (status, "err" if result.effective_code else "ok"),
     )
     if group.differs:
         head = (*head, ("  differs", "warn"))

@@ -23,7 +23,7 @@ _TIMEOUT = 7 * 86400.0
 
 
 def line_of(argv: Sequence[str]) -> str:
-    """Returns the shell command line: a single argument unchanged, several quoted."""
+    """Builds a shell command line. A single argument is used as is; multiple arguments are quoted and joined."""
     return argv[0] if len(argv) == 1 else shlex.join(argv)
 
 
@@ -64,10 +64,12 @@ def _chosen(snapshot: Snapshot, name: str) -> list[Node]:
 async def _run_on_node(machines: Nodes, node: Node, line: str, gate: asyncio.Semaphore) -> ExecResult | SkippedNode:
     async with gate:
         try:
-            done = await machines.run(node.id, line, limit=_TIMEOUT)
+            completed = await machines.run(node.id, line, limit=_TIMEOUT)
         except BackendError as error:
             return SkippedNode(node.name, node.id, str(error).removeprefix(f"{node.name}: "), error.hint)
-    blank = ExecResult(node.name, "", "", node.id, stdout=done.stdout, stderr=done.stderr, skipped=done.skipped)
-    if done.status < 0:
-        return replace(blank, problem="a signal ended it", worst=1)
-    return replace(blank, code=done.status, worst=done.status)
+    blank = ExecResult(
+        node.name, "", "", node.id, stdout=completed.stdout, stderr=completed.stderr, skipped=completed.skipped
+    )
+    if completed.status < 0:
+        return replace(blank, problem="killed by a signal", effective_code=1)
+    return replace(blank, code=completed.status, effective_code=completed.status)

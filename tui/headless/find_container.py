@@ -29,7 +29,7 @@ _T = TypeVar("_T", Container, Task)
 
 @dataclass(frozen=True, slots=True)
 class Replicas:
-    """Containers to run a command in, and replicas that cannot be reached."""
+    """The replicas of a service to run a command in, split into reachable containers and unreachable replicas."""
 
     containers: tuple[Container, ...]
     unreachable: tuple[SkippedNode, ...] = ()
@@ -37,15 +37,16 @@ class Replicas:
 
 
 class Finder:
-    """Looks up names in a cluster, and waits for further lists where necessary."""
+    """Finds containers by container, task or service name, waiting for cluster data to load if necessary."""
 
     def __init__(self, cluster: Cluster, watch: ClusterWatch, timeout: float) -> None:
         self._cluster, self._watch, self._timeout = cluster, watch, timeout
 
     async def find_one(self, name: str, node: str, *, stopped: bool = False, needs: str = "this needs") -> Container:
-        """Returns the container that a name refers to. With ``stopped``, a stopped container matches by its own name.
+        """Returns the container that a container, task or service name refers to.
 
-        Raises ``UsageError`` if the name is ambiguous, or ``BackendError`` if nothing matches.
+        With ``stopped``, a stopped container also matches by its own name. Raises ``UsageError`` if the name is
+        ambiguous, or ``BackendError`` if nothing matches.
         """
         key, snapshot = await self._key(name, node)
         if stopped and key.id in snapshot.containers:
@@ -60,29 +61,34 @@ class Finder:
         return result
 
     async def find_all(self, name: str, node: str) -> Replicas:
-        """Returns a service's running replicas. Raises like ``find_one``, and also if the name is not a service."""
+        """Returns the running replicas of the service ``name``, optionally only those on ``node``.
+
+        Raises ``UsageError`` if the name is ambiguous, or ``BackendError`` if there is no such service or replica.
+        """
         key, _ = await self._key(name, node, (Kind.SERVICE,))
         snapshot = await self._with_tasks(key, node)
         related = relations(snapshot)
         reachable = [
             c for c in related.containers_of(key.id) if c.state == "running" and is_connected(snapshot, c.node_id)
         ]
-        held = {c.task_id for c in reachable}
+        reachable_task_ids = {c.task_id for c in reachable}
         # On a node that is down, replaced tasks stay "running" until it returns.
-        running = [t for t in related.tasks_of(key.id) if t.state == "running" and t.id not in held]
+        running = [t for t in related.tasks_of(key.id) if t.state == "running" and t.id not in reachable_task_ids]
         unreachable = tuple(
-            _unreachable_replica(snapshot, t) for t in running if t.desired_state not in ("shutdown", "remove")
+            _unreachable_replica(snapshot, t, ssh=self._cluster.nodes is not None)
+            for t in running
+            if t.desired_state not in ("shutdown", "remove")
         )
         if not reachable and not unreachable:
-            raise _refused(f"no replica of {name} runs" + (f" on {node}" if node else ""))
+            raise _refused(f"no replica of {name} is running" + (f" on {node}" if node else ""))
         return Replicas(tuple(sorted(reachable, key=lambda c: (container_name(c, snapshot), c.id))), unreachable)
 
     def name(self, container: Container) -> str:
-        """Returns the short display name, e.g. ``web.2``."""
+        """Returns a container's short display name, such as ``web.2``."""
         return container_name(container, self._cluster.snapshot)
 
     def node(self, container: Container) -> str:
-        """The node it is on; empty on a plain engine."""
+        """Returns the name of a container's node; empty on a standalone engine."""
         return self._cluster.snapshot.node_name(container.node_id) if container.node_id else ""
 
     async def _key(self, name: str, node: str, kinds: tuple[Kind, ...] = _ORDER) -> tuple[Key, Snapshot]:
@@ -121,7 +127,10 @@ def _lookup(snapshot: Snapshot, name: str, node: str, kinds: tuple[Kind, ...]) -
 
 
 def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
-    """True if no other node can have an object of that name."""
+    """Returns whether a name search found exactly one object, and no other node could have an object of that name.
+
+    Only standalone containers can share a name across nodes.
+    """
     if len(keys) != 1:
         return False
     container = snapshot.containers.get(keys[0].id)
@@ -129,7 +138,9 @@ def _unique(snapshot: Snapshot, keys: list[Key]) -> bool:
 
 
 def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> list[Key]:
-    """Returns all objects that match a name, ID or ID prefix. Earlier kinds win, and names win over IDs."""
+    """Returns all objects that match a name, ID or ID prefix. Earlier entries of ``kinds`` take precedence, and name
+    matches take precedence over ID matches.
+    """
     for kind in kinds:
         exact = keys_named(snapshot, name, kind)
         if not exact and kind is Kind.CONTAINER:
@@ -147,17 +158,17 @@ def matches(snapshot: Snapshot, name: str, kinds: tuple[Kind, ...] = _ORDER) -> 
 def resolve_name(
     snapshot: Snapshot, name: str, kinds: tuple[Kind, ...], missing: Sequence[SkippedNode] = (), node: str = ""
 ) -> Key:
-    """Returns the single object that a name refers to.
+    """Returns the key of the single object that a name refers to.
 
-    Raises ``UsageError`` if it is ambiguous, or ``NotFound`` with a hint about unsearched nodes: the ``missing`` ones,
-    or all but ``node``.
+    Raises ``UsageError`` if the name is ambiguous, or ``NotFound`` if nothing matches. The ``NotFound`` hint mentions
+    the nodes that were not searched: those in ``missing``, or all except ``node``.
     """
     keys = matches(snapshot, name, kinds)
     if len(keys) > 1:
         raise UsageError(ambiguity_message(snapshot, name, keys))
     if not keys:
         nodes = [one.node for one in missing if one.node]
-        hint = f"{listing(nodes)} could not be asked." if nodes else snapshot.manager_problem
+        hint = f"{listing(nodes)} could not be searched." if nodes else snapshot.manager_problem
         hint = f"Only {node} was searched." if node else hint
         raise NotFound(str(find(snapshot, name, kinds)), status=404, hint=hint)
     return keys[0]
@@ -177,7 +188,10 @@ def on_node(snapshot: Snapshot, node: str) -> Snapshot:
 
 
 def node_id(snapshot: Snapshot, node: str) -> str:
-    """Resolves a node to its ID; empty for all nodes or a standalone engine. Raises ``UsageError`` and ``NotFound``."""
+    """Resolves a node's name, ID, ID prefix or ``self`` to its ID.
+
+    Returns an empty string if ``node`` is empty or names a standalone engine. Raises ``UsageError`` and ``NotFound``.
+    """
     if not node or (snapshot.engine and not snapshot.nodes and node in ("self", snapshot.engine.name)):
         return ""
     candidates = [n for n in snapshot.nodes.values() if node in (n.name, n.id)]
@@ -187,8 +201,7 @@ def node_id(snapshot: Snapshot, node: str) -> str:
         candidates = [n for n in snapshot.nodes.values() if n.id.startswith(node)]
     if len(candidates) > 1:
         raise UsageError(
-            f"{len(candidates)} nodes are called {node}; give the ID: "
-            f"{', '.join(n.id for n in candidates[:_MAX_LISTED])}"
+            f"{len(candidates)} nodes match {node}; specify the ID: {', '.join(n.id for n in candidates[:_MAX_LISTED])}"
         )
     if not candidates:
         raise NotFound(str(find(snapshot, node, (Kind.NODE,))), status=404, hint=snapshot.manager_problem)
@@ -200,17 +213,17 @@ def _filter_by_node(objects: Mapping[str, _T], node_id: str) -> dict[str, _T]:
 
 
 def ambiguity_message(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
-    """Error for an ambiguous name: lists the objects and how to tell them apart."""
+    """Returns the error message for an ambiguous name, listing the matches and how to tell them apart."""
     rows = []
     for key in keys[:_MAX_LISTED]:
-        node_name = snapshot.node_name(held) if (held := _node_id(snapshot, key)) else ""
+        node_name = snapshot.node_name(owner_id) if (owner_id := _node_id(snapshot, key)) else ""
         rows.append(
             f"{key.kind.value} {name_of(snapshot, key)} {key.id[:12]}" + (f" on {node_name}" if node_name else "")
         )
     more = f" and {len(keys) - _MAX_LISTED} more" if len(keys) > _MAX_LISTED else ""
     nodes = {_node_id(snapshot, key) for key in keys}
-    help = "give the ID, or --node" if len(nodes) == len(keys) else "give the ID"
-    return f"{name} can be {', '.join(rows)}{more}; {help}"
+    help = "specify the ID or --node" if len(nodes) == len(keys) else "specify the ID"
+    return f"{name} matches {', '.join(rows)}{more}; {help}"
 
 
 def _node_id(snapshot: Snapshot, key: Key) -> str:
@@ -218,9 +231,9 @@ def _node_id(snapshot: Snapshot, key: Key) -> str:
     return str(getattr(obj, "node_id", ""))
 
 
-def _unreachable_replica(snapshot: Snapshot, task: Task) -> SkippedNode:
+def _unreachable_replica(snapshot: Snapshot, task: Task, *, ssh: bool) -> SkippedNode:
     node = snapshot.node_name(task.node_id)
-    by_node = {u.node_id: u for u in skipped_nodes(snapshot, _ALL_NODES)}
+    by_node = {u.node_id: u for u in skipped_nodes(snapshot, _ALL_NODES, ssh=ssh)}
     why = by_node.get(task.node_id)
     name = relations(snapshot).task_name(task)
     return SkippedNode(

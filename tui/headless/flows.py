@@ -28,7 +28,10 @@ _NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Prints a row per pair, busiest first, and returns the exit code. Raises ``BackendError`` and ``UsageError``."""
+    """Prints the traffic flows between clients and servers, busiest first, and returns the exit code.
+
+    Raises ``BackendError`` and ``UsageError``.
+    """
     if len(args.positionals) > 1:
         raise UsageError(f"flows takes one name, not {' and '.join(args.positionals)}")
     with ClusterWatch(cluster) as watch:
@@ -61,7 +64,7 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
     write(records, "from to port connections via network", args, style)
     if traffic.unattributed:
         plain.print_message(
-            f"{traffic.unattributed} more connections are not listed: it cannot be told whose they were."
+            f"{traffic.unattributed} more connections are not listed: their owners could not be identified."
         )
     missing = [SkippedNode(snapshot.node_name(id), id, reason) for id, reason in traffic.missing]
     missing.sort(key=lambda one: one.node)
@@ -71,16 +74,24 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 
 
 async def _read(cluster: Cluster, watch: ClusterWatch, limit: float, *, tasks: bool) -> Traffic:
-    """Waits up to ``limit`` seconds for all readable nodes, then briefly for reverse DNS names."""
+    """Returns the cluster's recent network connections, grouped by client and server.
+
+    Waits up to ``limit`` seconds for all monitored nodes to report, then briefly for reverse DNS lookups.
+    """
     deadline = time.monotonic() + limit
     while True:
         snapshot, left = cluster.snapshot, deadline - time.monotonic()
         late = any(map(cluster.traffic.awaits, monitored_nodes(snapshot)))
-        if not late or left <= 0 or not await watch.change(left):
+        if not late or left <= 0 or not await watch.wait_for_change(left):
             break
     deadline = min(deadline, time.monotonic() + _DNS_TIMEOUT)
     while True:
         traffic = cluster.traffic.traffic(cluster.snapshot, time.time(), tasks=tasks)
         left = deadline - time.monotonic()
-        if cluster.traffic.names is None or cluster.traffic.names.complete or left <= 0 or not await watch.change(left):
+        if (
+            cluster.traffic.names is None
+            or cluster.traffic.names.complete
+            or left <= 0
+            or not await watch.wait_for_change(left)
+        ):
             return traffic

@@ -13,7 +13,7 @@ from tui.headless.settle import ClusterWatch
 
 
 async def run(cluster: Cluster, args: Arguments) -> int:
-    """Forwards until it is interrupted. Raises ``UsageError`` and ``BackendError``."""
+    """Forwards the ports until interrupted. Raises ``UsageError`` and ``BackendError``."""
     if len(args.positionals) < (1 if args.port else 2):
         raise UsageError("forward needs a container and a port: dnet-tui forward web --port 80 --local 8080")
     name, *texts = args.positionals
@@ -27,7 +27,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
     try:
         with ClusterWatch(cluster) as watch:
             finder = Finder(cluster, watch, args.timeout)
-            container = await finder.find_one(name, args.node, needs="a port needs")
+            container = await finder.find_one(name, args.node, needs="forwarding needs")
             node = finder.node(container)
             shown = finder.name(container)
             for port, local in port_pairs:
@@ -36,14 +36,14 @@ async def run(cluster: Cluster, args: Arguments) -> int:
                 )
                 where = f" on {node}" if node else ""
                 plain.print_message(
-                    f"{added.listen_address} is port {port} of {shown}{where}, {added.route}; ctrl-c ends it"
+                    f"forwarding {added.listen_address} to port {port} of {shown}{where}, {added.route}; ctrl-c to stop"
                 )
                 plain.print_message(f"local port {added.local} → container port {port}, open to {added.access}")
             running = True
             while True:
                 if is_running(cluster.snapshot, container) != running:
                     running = not running
-                    plain.print_message(f"{shown} {'runs again' if running else 'has stopped'}")
-                await watch.change()
+                    plain.print_message(f"{shown} {'is running again' if running else 'has stopped'}")
+                await watch.wait_for_change()
     finally:
         forwards.close()

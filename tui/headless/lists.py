@@ -1,4 +1,4 @@
-"""``ps``, ``nodes``, ``services``, ``images`` and so on: the UI's lists, with the same order and filters."""
+"""The list commands (``ps``, ``nodes``, ``services``, ``images``…), with the same order and filters as the UI."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from tui.tables.storage import CONFIGS, IMAGES, SECRETS, VOLUMES
 from tui.tables.tasks import TASKS
 
 if TYPE_CHECKING:
-    from backends.ssh.report import Reach
+    from backends.ssh.report import NodeAccessStatus
 
 #: Up to this many running tasks, all are read to assess service health; above it, only those of degraded services.
 _FEW_TASKS = 500
@@ -42,17 +42,17 @@ _DATA = frozenset({Kind.CONFIG, Kind.SECRET})
 
 @dataclass(frozen=True, slots=True)
 class ListCommand:
-    """List command: its table, and the kinds to wait for."""
+    """Defines a list command such as ``dnet-tui ps``: its table and the object kinds to load before printing."""
 
     table: TableSpec[Any]
     watched: frozenset[Kind]
-    """Kinds to keep up to date; with ENGINE each node's own engine is connected."""
+    """Object kinds to keep up to date. If ``ENGINE`` is included, each node's engine is connected too."""
     kinds: frozenset[Kind] = _SWARM
-    """Kinds to wait for, beside that of ``table``."""
+    """Object kinds that must be loaded before printing, in addition to the kind that ``table`` lists."""
     everywhere: bool = False
     """True to query each node's own engine."""
     current: Callable[[Any], bool] = lambda _: True
-    """True for rows that are shown without ``--all``."""
+    """Predicate that selects the rows shown without ``--all``."""
 
     @property
     def need(self) -> Need:
@@ -81,7 +81,7 @@ LISTS: dict[str, ListCommand] = {
 
 
 def filter_of(text: str, table: TableSpec[Any]) -> Filter:
-    """Compiles a filter.
+    """Compiles a ``--filter`` expression for a table.
 
     Raises ``UsageError`` if any part is invalid, since a script cannot see how it was interpreted.
     """
@@ -92,19 +92,21 @@ def filter_of(text: str, table: TableSpec[Any]) -> Filter:
 
 
 def record_of(table: TableSpec[Any], row: Any, ctx: RenderContext) -> Record:
-    """The JSON of a row."""
     assert table.record is not None, table.id
     return table.record(row, ctx)
 
 
 def ordered(table: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> list[Record]:
-    """The JSON of rows, in the list's own order."""
+    """Returns the rows as JSON records, in the table's default order."""
     rank = ranker(table, "", False)
     return [record_of(table, row, ctx) for row in sorted(rows, key=lambda row: rank(table.key(row), row, ctx))]
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Waits for the list, prints it and returns the exit code. Raises ``BackendError`` and ``UsageError``."""
+    """Loads and prints the list for a command such as ``dnet-tui ps``, and returns the exit code.
+
+    Raises ``BackendError`` and ``UsageError``.
+    """
     command = LISTS[args.command]
     filter = filter_of(args.filter, command.table)  # report filter errors before sending any request
     table = command.table
@@ -135,18 +137,18 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
         for row in command.table.rows(ctx.snapshot, Location(command.table.id))
         if (every or command.current(row)) and (not filter or filter.predicate(row, ctx))
     ]
-    write(ordered(command.table, rows, ctx), command.table.printed, args, style, ctx.now)
+    write(ordered(command.table, rows, ctx), command.table.cli_columns, args, style, ctx.now)
     plain.print_skipped(result.skipped, args.json)
     return 3 if result.skipped else 0
 
 
-def _reach(cluster: Cluster, snapshot: Snapshot) -> dict[str, Reach]:
+def _reach(cluster: Cluster, snapshot: Snapshot) -> dict[str, NodeAccessStatus]:
     nodes = cluster.nodes
     by_node = {id: nodes.reach(id) for id in snapshot.nodes} if nodes is not None else {}
     return {id: reach for id, reach in by_node.items() if reach is not None}
 
 
 def _degraded_services(snapshot: Snapshot) -> frozenset[str]:
-    """Services with fewer running replicas than they should have."""
+    """Returns the IDs of the services whose running replica count is below the desired count, or unknown."""
     services, nodes = snapshot.services.values(), snapshot.nodes
     return frozenset(s.id for s in services if not s.has_counts or s.running < wanted_tasks(s, nodes, None))

@@ -33,7 +33,7 @@ _PAUSE = 1.0
 
 
 async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
-    """Prints the load of all running containers or the named ones, busiest first. Returns the exit code."""
+    """Prints the resource usage of all running containers or the named ones, busiest first. Returns the exit code."""
     filter = filter_of(args.filter, TOP)
     if args.command == "stats" and not args.positionals:
         raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
@@ -52,12 +52,14 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
                 for row in TOP.rows(ctx.snapshot, Location("top"))
                 if (named is None or row.key in named) and filter.predicate(row, ctx)
             ]
-            write(ordered(TOP, rows, ctx), TOP.printed, args, style, ctx.now)
+            write(ordered(TOP, rows, ctx), TOP.cli_columns, args, style, ctx.now)
             if not seen:
                 loads = ctx.snapshot.load
-                hidden = {ctx.snapshot.node_name(id) for row in rows if loads[id := row.container.node_id].hidden}
+                hidden = {
+                    ctx.snapshot.node_name(id) for row in rows if loads[id := row.container.node_id].network_hidden
+                }
                 if hidden:
-                    plain.print_message(f"Network figures are hidden on {listing(sorted(hidden))}: {HIDDEN}.")
+                    plain.print_message(f"Network metrics are hidden on {listing(sorted(hidden))}: {HIDDEN}.")
             if reported != (reported := (*missing, *late)):
                 plain.print_skipped(reported, args.json)
             if not args.follow:
@@ -69,9 +71,10 @@ async def run(cluster: Cluster, args: Arguments, style: plain.Style) -> int:
 async def wait_for_metrics(
     cluster: Cluster, watch: ClusterWatch, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
 ) -> tuple[SkippedNode, ...]:
-    """Waits for new metrics from every sampled node, or only from those that run the ``named`` containers and tasks.
+    """Waits up to ``limit`` seconds for new metrics from every monitored node.
 
-    Returns the nodes without metrics, except those that denied access, which were already reported.
+    With ``named``, waits only for the nodes that run those containers and tasks. Returns the nodes that sent no
+    metrics. Nodes that denied access are omitted, because they were already reported.
     """
     deadline = time.monotonic() + limit
     while True:
@@ -83,12 +86,12 @@ async def wait_for_metrics(
             }
         late = [id for id in node_ids if id not in snapshot.load or not _new(snapshot, id, seen)]
         left = deadline - time.monotonic()
-        if not late or left <= 0 or not await watch.change(left):
+        if not late or left <= 0 or not await watch.wait_for_change(left):
             break
     bad = {id: snapshot.load[id].problem for id in node_ids - set(late) if snapshot.load[id].problem}
-    bad |= dict.fromkeys(late, f"no figures within {limit:g} s")
+    bad |= dict.fromkeys(late, f"no metrics within {limit:g} s")
     refused = {id for id, link in snapshot.links.items() if link.state is LinkState.DENIED}
-    longer = "--timeout SECONDS waits longer."
+    longer = "Use --timeout SECONDS to wait longer."
     skipped = (
         SkippedNode(snapshot.node_name(id), id, why, longer if id in late else "")
         for id, why in bad.items()

@@ -10,27 +10,27 @@ from tui.headless import arguments
 
 _ABOUT = (
     "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "
-    "cannot reach B. Start it on a manager; other nodes need nothing but SSH. With a COMMAND it answers without the "
-    "screen, for scripts."
+    "cannot reach B. Start it on a manager; other nodes need only SSH. With a COMMAND it runs non-interactively, "
+    "for scripts."
 )
 _ENVIRONMENT = (
     ("DOCKER_HOST, DOCKER_CONTEXT, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "the engine, as for the docker CLI"),
-    ("DNET_TUI_CONFIG", "another configuration file"),
+    ("DNET_TUI_CONFIG", "path of the configuration file"),
     ("DNET_TUI_READONLY", "true refuses every change"),
-    ("DNET_TUI_NO_CONFIG", "1 tells the container image that there is no configuration to bring"),
-    ("XDG_CONFIG_HOME, XDG_STATE_HOME, XDG_CACHE_HOME", "other folders for the files below"),
+    ("DNET_TUI_NO_CONFIG", "1 tells the container image that there is no configuration to mount"),
+    ("XDG_CONFIG_HOME, XDG_STATE_HOME, XDG_CACHE_HOME", "base directories for the files below"),
 )
 _FILES = (
     ("~/.config/dnet-tui/config.toml", "the configuration; dnet-tui config --sample prints every setting"),
-    ("~/.local/state/dnet-tui/", "the journal of changes, the history, drafts of forms and the log"),
-    ("~/.cache/dnet-tui/", "compiled modules, if the installer compiled none"),
+    ("~/.local/state/dnet-tui/", "the journal of changes, the history, form drafts and the log"),
+    ("~/.cache/dnet-tui/", "bytecode cache, if none was installed"),
     ("~/.ssh/", "how other nodes are reached; host keys that you accept are added to known_hosts"),
 )
 _ESCAPES = str.maketrans({"\\": "\\e", "-": "\\-", "'": "\\(aq", "`": "\\(ga", "~": "\\(ti", "^": "\\(ha"})
 
 
 def page() -> str:
-    """Returns the page."""
+    """Returns the manual page as roff source."""
     return "".join(f"{line}\n" for line in _lines())
 
 
@@ -43,7 +43,7 @@ def _lines() -> Iterator[str]:
     yield ".SH OPTIONS"
     yield from _options(cli.OPTIONS)
     shared = ", ".join(row[0] for row in cli.OPTIONS if row[0] in cli.SHARED and row[3])
-    yield from (".SH COMMANDS", _text(f"All take {shared}."))
+    yield from (".SH COMMANDS", _text(f"All commands accept {shared}."))
     for command, about in cli.COMMANDS:
         yield f".SS {command}"
         for usage in f"dnet-tui {command} {arguments.usage(command)}".splitlines():
@@ -56,7 +56,7 @@ def _lines() -> Iterator[str]:
     yield ".SH FILES"
     yield from _entries(_FILES)
     yield from (".SH SEE ALSO", ".BR docker (1),", ".BR ssh_config (5)")
-    yield from _paragraphs("The docs folder is in /usr/share/doc/dnet-tui, or in share/doc/dnet-tui of the tarball.")
+    yield from _paragraphs("The docs directory is in /usr/share/doc/dnet-tui, or in share/doc/dnet-tui of the tarball.")
 
 
 def _options(rows: Iterable[Option]) -> Iterator[str]:
@@ -71,7 +71,10 @@ def _entries(entries: Iterable[tuple[str, str]]) -> Iterator[str]:
 
 
 def _paragraphs(text: str) -> Iterator[str]:
-    """Reflows help text. A sentence that starts a line starts a paragraph, and an indented line stands alone."""
+    """Converts help text to roff paragraphs.
+
+    A new paragraph starts after a line that ends in a period. An indented line is a paragraph of its own.
+    """
     ended = True
     for line in text.splitlines():
         example = line.startswith(" ")

@@ -19,7 +19,7 @@ _READ_AHEAD, _MAX_BUFFERED = 8, 1024 * 1024
 
 
 class ThreadedWriter:
-    """Writes to a descriptor from a thread. ``put`` waits while the buffer is full."""
+    """Writes to a file descriptor from a background thread. ``put`` waits while the buffer is full."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -48,7 +48,7 @@ class ThreadedWriter:
             self._queued.notify()
 
     async def finish(self) -> None:
-        """Waits until all is written. Raises ``OSError`` where that failed."""
+        """Waits until all queued data is written. Raises ``OSError`` if a write failed."""
         with self._queued:
             self._finishing = True
             self._queued.notify()
@@ -68,7 +68,10 @@ class ThreadedWriter:
         self._call_in_loop(self._done.set)
 
     def _next(self) -> list[bytes]:
-        """Returns all queued chunks. Engine frames are small, and each would otherwise cost a thread switch."""
+        """Waits for queued chunks and returns them all at once, to avoid a thread switch per chunk.
+
+        An empty list means that the writer has finished.
+        """
         with self._queued:
             while not self._chunks and not self._finishing:
                 self._queued.wait()
@@ -94,7 +97,7 @@ class ThreadedWriter:
 
 
 class ThreadedReader:
-    """Reads a descriptor, a few chunks ahead."""
+    """Reads from a file descriptor in a background thread, buffering a few chunks ahead."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -104,7 +107,7 @@ class ThreadedReader:
         threading.Thread(target=self._run, name=f"inlet {descriptor}", daemon=True).start()
 
     async def read(self) -> bytes:
-        """Returns the next bytes, or ``b""`` exactly once at the end."""
+        """Returns the next chunk. At EOF, returns ``b""`` once and must not be called again."""
         data = await self._chunks.get()
         self._free_slots.release()
         return data

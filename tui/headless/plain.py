@@ -27,7 +27,7 @@ _GAP, _MAX_COLUMN_WIDTH = 3, 72
 
 @dataclass(frozen=True, slots=True)
 class Style:
-    """Format of rows."""
+    """Terminal output settings: whether to use colour, and the width at which rows are truncated."""
 
     colour: bool = False
     width: int = 0
@@ -35,7 +35,9 @@ class Style:
 
     @staticmethod
     def detect(environ: Mapping[str, str], *, no_color: bool = False, wide: bool = False) -> Style:
-        """Format for stdout: colours on a terminal unless ``NO_COLOR`` is set, none in a pipe or file."""
+        """Returns the style for stdout: colour on a terminal unless ``NO_COLOR`` is set, and no colour in a pipe or
+        file.
+        """
         if not sys.stdout.isatty():
             return Style()
         colour = not no_color and not environ.get("NO_COLOR") and environ.get("TERM", "dumb") != "dumb"
@@ -65,7 +67,7 @@ def table(titles: Sequence[str], rows: Sequence[Sequence[Line]], style: Style, a
 
 
 def line(row: Line, style: Style) -> None:
-    """Writes one row, cleaned."""
+    """Writes one row of styled text to stdout, after sanitising its control characters."""
     if style.width:
         row = cut_line(row, style.width)
     if not style.colour:
@@ -84,12 +86,12 @@ def record(value: Mapping[str, Json]) -> None:
 
 
 def write(text: str) -> None:
-    """Writes to stdout. Raises ``BrokenPipeError`` if the reader has gone away."""
+    """Writes to stdout. Raises ``BrokenPipeError`` if the pipe is closed."""
     raw(text.encode("utf-8", "backslashreplace"))
 
 
 def raw(data: bytes) -> None:
-    """Writes bytes to stdout as they are."""
+    """Writes bytes to stdout unchanged, including any control characters."""
     sys.stdout.buffer.write(data)
 
 
@@ -104,7 +106,7 @@ def print_message(text: str) -> None:
 
 
 def note(text: str) -> None:
-    """Writes a row without the program's name to stderr, cleaned: details of a message, or progress."""
+    """Writes a sanitised line to stderr without the program name prefix, for details and progress."""
     sys.stderr.write(f"{clean(text)}\n")
     sys.stderr.flush()
 
@@ -120,7 +122,8 @@ def print_skipped(nodes: Sequence[SkippedNode], as_json: bool) -> None:
     for node in nodes:
         by_reason.setdefault((node.reason.rstrip("."), node.hint), []).append(node.node)
     for (reason, hint), names in by_reason.items():
-        who = f"{listing(names, _MAX_NAMES)} could not be asked: " if names[0] else ""
+        who = f"{listing(names, _MAX_NAMES)} could not be queried: " if names[0] else ""
         print_message(f"{who}{reason}. {hint}".rstrip())
     if as_json and nodes:
-        record({"unasked": [{"node": n.node, "node_id": n.node_id, "reason": n.reason} for n in nodes]})
+        skipped: Json = [{"node": n.node, "node_id": n.node_id, "reason": n.reason} for n in nodes]
+        record({"unasked": skipped, "skipped": skipped})

@@ -1,4 +1,4 @@
-"""``plan``: shows the effects and requests of a docker command. ``do`` shares the planning."""
+"""``plan``: shows the effects and requests of a docker command. ``do`` uses the same planning code."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
 
 
 def print_usage(args: Arguments) -> bool:
-    """Prints the flags of a docker command that ends in ``--help``; true if it did."""
+    """If the docker command in ``args`` ends in ``--help``, prints its flags and returns ``True``."""
     verb = help_target(args.positionals)
     if verb is not None:
         plain.write("\n".join(usage_lines(verb)) + "\n")
@@ -63,7 +63,10 @@ def print_usage(args: Arguments) -> bool:
 
 
 async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journal) -> tuple[Changer, Prepared] | None:
-    """Plans a docker command. If it is invalid, prints the errors and returns ``None``."""
+    """Parses the docker command in ``args`` and works out its API requests and effects, without applying it.
+
+    If the command is invalid, prints the errors and returns ``None``.
+    """
     await _wait_for_connection(connection, args.timeout)
     environment = _environment(connection)
     request = _parse(args, environment)
@@ -84,11 +87,15 @@ async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journa
 
 
 async def _wait_for_target_node(connection: ConnectedCluster, request: Request, limit: float) -> None:
-    """Waits until it is known which node a request is for."""
+    """Waits until enough cluster data has loaded to determine which node the request must be sent to."""
     verb, cluster = verb_of(request), connection.cluster
     with ClusterWatch(cluster) as watch:
         snapshot = (await watch.settle(Need(frozenset({Kind.NODE}) if request.node else frozenset()), limit)).snapshot
-        if verb.node is None or request.node or not (verb.alone or verb.node(request, snapshot) is None):
+        if (
+            verb.node is None
+            or request.node
+            or not (verb.needs_target_node_only or verb.node(request, snapshot) is None)
+        ):
             return
         # Another node may have an object with the same name.
         kinds = frozenset(
@@ -115,7 +122,7 @@ def _parse(args: Arguments, environment: CommandEnvironment) -> Request | None:
 
 
 async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> None:
-    """Waits until the engine's API version is known; requests need nothing else."""
+    """Waits until the engine's API version is known, which is all that is needed to build requests."""
     cluster = connection.cluster
     deadline = time.monotonic() + limit
     with ClusterWatch(cluster) as watch:
@@ -123,8 +130,10 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
             if (error := settle_progress(cluster.snapshot, Need(frozenset())).failed) is not None:
                 raise error
             if time.monotonic() > deadline:
-                raise TimedOut(f"The engine did not answer within {limit:g} s.", hint="--timeout SECONDS waits longer.")
-            await watch.change(0.05)
+                raise TimedOut(
+                    f"The engine did not respond within {limit:g} s.", hint="Use --timeout SECONDS to wait longer."
+                )
+            await watch.wait_for_change(0.05)
 
 
 def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
@@ -140,7 +149,7 @@ def _print_errors(errors: Sequence[FlagError], argv: Sequence[str]) -> int:
 
 
 def _point_at(line: str, start: int, end: int) -> None:
-    """Prints a line with secrets redacted, and underlines a span unless redaction has shifted it."""
+    """Prints ``line`` with secrets redacted, and carets under ``start:end`` unless redaction has shifted that range."""
     shown = redacted_text(line)
     plain.note(clean(f"  {shown}"))
     if shown[:end] == line[:end]:
@@ -158,10 +167,10 @@ def _show(plan: Plan) -> None:
 
 
 def plan_rows(plan: Plan) -> list[str]:
-    """Returns a plan as lines of text."""
+    """Formats the plan of a docker command (its effects, warnings and errors) as lines of text."""
     rows = list(plan.main) or [f"{plan.title}."]
     rows += [f"  error      {format_diagnostic(finding)}" for finding in plan.errors]
-    rows += [f"  know       {text}" for text in plan.all_warnings]
+    rows += [f"  warning    {text}" for text in plan.all_warnings]
     rows += [
         f"  note       {format_diagnostic(finding)}" for finding in plan.findings if finding.severity is Severity.NOTE
     ]
@@ -170,16 +179,16 @@ def plan_rows(plan: Plan) -> list[str]:
     rows += [f"  changes    {value.message.rstrip('.')}  ({value.effect.value})" for value in plan.values]
     for service in plan.services:
         rows.append(f"  {service.action:<10} {service.name}  ({service.tasks})")
-        lost = ("", "; was changed since the last deploy")
+        lost = ("", "; modified since the last deploy")
         rows += [f"    {value.message.rstrip('.')}{lost[value.manually_changed]}" for value in service.values]
     for moved in plan.drain.moved if plan.drain is not None else ():
         where = ", ".join(moved.destinations) or "no other node"
-        to = "ends here" if moved.stop_only else f"{where}; down for: {moved.downtime}"
+        to = "stops" if moved.stop_only else f"{where}; downtime: {moved.downtime}"
         rows.append(f"  moves      {moved.service.name}  {len(moved.tasks)} → {to}")
     if plan.quorum is not None:
         rows.append(f"  quorum     {plan.quorum.message}")
     if plan.refusal is not None:
-        rows += [f"  safely     {alternative}" for alternative in plan.refusal.alternatives]
+        rows += [f"  instead    {alternative}" for alternative in plan.refusal.alternatives]
     rows += [f"  {label:<9}  {text}" for label, text in plan.facts]
-    rows.append(f"  equals     {plan.redacted_command}")
+    rows.append(f"  command    {plan.redacted_command}")
     return rows

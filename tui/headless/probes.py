@@ -1,4 +1,4 @@
-"""Starts the network probe on nodes, for commands that inspect networks."""
+"""Starts the probe, the program that inspects networks on a node, for commands such as ``capture``."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from backends.model import Snapshot
 from tui.headless import plain
 from tui.headless.settle import SkippedNode
 
-_HELPER = "--allow-helper starts a helper container there, which amounts to root on it."
+_HELPER = "--allow-helper starts a helper container there, which is equivalent to root access."
 
 
 async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-    """Starts the probe on nodes. Failures are reported on stderr, with a hint."""
+    """Starts the network probe on the given nodes and returns each node's result. Failures are printed to stderr."""
     results = await cluster.inside.check_access(node_ids)
     plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False)
     return results
 
 
 def inaccessible_nodes(results: Iterable[NodeAccess], snapshot: Snapshot) -> list[SkippedNode]:
-    """Returns the nodes on which the probe could not start, each with a hint."""
+    """Returns the nodes on which the network probe could not start, each with the reason and a hint."""
     return [
         SkippedNode(
             snapshot.node_name(result.node_id) or "this machine",

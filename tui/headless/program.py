@@ -65,9 +65,9 @@ def run(options: StartOptions, args: Arguments) -> int:
     _configure_logging(options)
     config, problems = load_user_config()
     for problem in problems if args.command != "config" else ():
-        if args.command not in _CHANGING or not config.misread.endswith(str(problem)):
+        if args.command not in _CHANGING or not config.readonly_reason.endswith(str(problem)):
             plain.print_message(str(problem))
-    if args.command in _WITH_FILES and (missing_home := own_container.missing(own_container.Part.HOME)):
+    if args.command in _WITH_FILES and (missing_home := own_container.missing(own_container.HostResource.HOME)):
         plain.print_message(missing_home)
     caught: list[int] = []
     try:
@@ -79,7 +79,7 @@ def run(options: StartOptions, args: Arguments) -> int:
     except (asyncio.CancelledError, KeyboardInterrupt):
         code = _BY_SIGNAL + (caught[0] if caught else int(signal.SIGINT))
         if args.command == "check":
-            return cli.report_failure(args.command, options.args, "it was ended before there was an answer", code)
+            return cli.report_failure(args.command, options.args, "interrupted before a result was available", code)
         return code
     except UsageError as problem:
         return cli.report_failure(args.command, options.args, f"dnet-tui: {clean(str(problem))}", 2)
@@ -105,9 +105,10 @@ def _flush_stdout() -> None:
 
 
 async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[int]) -> int:
-    """Shuts down cleanly on SIGINT, SIGTERM and SIGHUP, restoring the terminal and cleaning up on the engine.
+    """Runs ``work`` and shuts down cleanly on SIGINT, SIGTERM or SIGHUP.
 
-    A multi-step change is finished first, except on SIGINT, where the user is present and wants it to stop.
+    Shutdown restores the terminal and cleans up on the engine. A multi-step change is allowed to finish first, except
+    on SIGINT, which is an explicit request from the user to stop.
     """
     task = asyncio.ensure_future(work)
     finishing: list[asyncio.Task[None]] = []
@@ -209,7 +210,10 @@ async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
 
 @contextlib.asynccontextmanager
 async def _connected(options: StartOptions, config: Settings, args: Arguments) -> AsyncIterator[ConnectedCluster]:
-    """Yields the selected cluster while it connects. Raises ``BackendError`` for an invalid endpoint."""
+    """Connects to the cluster chosen on the command line and yields it, possibly while still connecting.
+
+    Raises ``BackendError`` for an invalid engine address.
+    """
     async with contextlib.AsyncExitStack() as stack:
         marks, context = ContextSettings(), "demo"
         interest = Interest(kinds=_watched(args.command))
@@ -224,7 +228,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
         if readonly and args.command in _CHANGING:
             raise ReadOnly(readonly)
         if readonly and args.allow_helper:
-            raise UsageError("a read-only session starts no helper container; omit --allow-helper")
+            raise UsageError("a read-only session cannot start a helper container; omit --allow-helper")
         if not demo and _makes_changes(args) and own_container.config_missing():
             _confirm_without_config(args)
         if demo:
@@ -268,12 +272,16 @@ def _makes_changes(args: Arguments) -> bool:
 
 
 def _confirm_without_config(args: Arguments) -> None:
-    """Returns if the user agrees to changes without their guards. Raises ``UsageError``."""
+    """Asks the user to confirm a change when dnet-tui runs in a container that cannot see their configuration.
+
+    Read-only and production settings do not apply in that case. Without a terminal, ``--yes`` is required. Raises
+    ``UsageError`` if declined.
+    """
     if args.yes:
         plain.print_message(own_container.NO_GUARDS)
         return
     if not (os.isatty(0) and os.isatty(2)):
-        raise UsageError(f"{own_container.NO_GUARDS} {own_container.CONFIG_HINT} --yes continues without.")
+        raise UsageError(f"{own_container.NO_GUARDS} {own_container.CONFIG_HINT} Use --yes to continue anyway.")
     sys.stderr.write(f"{own_container.NO_GUARDS}\n{own_container.CONFIG_HINT}\nContinue without them? [y/N] ")
     sys.stderr.flush()
     if sys.stdin.readline().strip().lower() not in ("y", "yes"):
@@ -293,12 +301,12 @@ def _demo(scene: str, interest: Interest) -> EngineCluster:
     from tui.demo import DemoCluster, DemoTransport
 
     if scene and scene not in SCENARIOS:
-        raise UsageError(f"unknown scene {scene}; scenes are {', '.join(SCENARIOS)}")
+        raise UsageError(f"unknown scene {scene}; available scenes: {', '.join(SCENARIOS)}")
     return DemoCluster(DemoTransport(scene or "demo"), SdkEngine, interest=interest)
 
 
 def _configure_logging(options: StartOptions) -> None:
-    """Keeps log messages from stderr; writes them to a file if requested."""
+    """Suppresses log output on stderr, and logs to a file if requested."""
     if not options.log_file and not options.debug:
         logging.getLogger().addHandler(logging.NullHandler())
         return

@@ -26,7 +26,7 @@ def notice(connection: ConnectedCluster, args: Arguments) -> None:
     for record in records:
         if record.belongs_to(connection.cluster.snapshot):
             plain.print_message(
-                f"{record.title} was interrupted and may be half done; dnet-tui recover finishes or undoes it."
+                f"{record.title} was interrupted and may be incomplete; run dnet-tui recover to finish or undo it."
             )
 
 
@@ -40,28 +40,28 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     changer = Changer(connection.cluster, do.journal_of(connection, args), connection.context, connection.readonly)
     changes, unreadable = await find_unfinished(changer)
     for path in unreadable:
-        plain.print_message(f"{path} is damaged, or was written by another user or a newer dnet-tui; it is left alone.")
+        plain.print_message(f"{path} is damaged, or was written by another user or a newer dnet-tui; it is ignored.")
     if not action:
         for change in changes:
             await _show(changer, change, args.json)
         if not changes and not args.json:
-            plain.write("No change is unfinished.\n")
+            plain.write("No unfinished changes.\n")
         return do.FAILED if changes else 0
     changer.require_writable()
     if not changes and not ids:
-        plain.print_message("no change is unfinished")
+        plain.print_message("no unfinished changes")
         return 0
     chosen = [change for change in changes if not ids or change.record.id == ids[0]]
     if len(chosen) != 1:
         available = listing([change.record.id for change in changes], 8) or "none"
-        raise UsageError(f"recover {action} needs the ID of an unfinished change; there are: {available}")
+        raise UsageError(f"recover {action} needs the ID of an unfinished change; available: {available}")
     if action == "discard":
         try:
             discard(changer, chosen[0])
         except InUse as error:
             plain.print_message(str(error))
             return do.FAILED
-        plain.print_message(f"{chosen[0].record.title}: discarded; the cluster stays as it is.")
+        plain.print_message(f"{chosen[0].record.title}: discarded; the cluster is unchanged.")
         return 0
     planned = await _planned(changer, chosen[0], undo=action == "undo")
     if isinstance(planned, str):
@@ -80,7 +80,7 @@ async def _planned(changer: Changer, change: Unfinished, *, undo: bool) -> Recov
 
 async def _show(changer: Changer, change: Unfinished, as_json: bool) -> None:
     record = change.record
-    rows = [f"{record.id}  {record.title}, begun {stamp(record.time)}: {change.summary}"]
+    rows = [f"{record.id}  {record.title}, started {stamp(record.time)}: {change.summary}"]
     fields: dict[str, Json] = {
         "id": record.id,
         "title": record.title,

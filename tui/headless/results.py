@@ -1,4 +1,4 @@
-"""Results of running a command in several places: grouping, and the overall exit code."""
+"""Groups the results of a command run on several targets, and computes the overall exit code."""
 
 from __future__ import annotations
 
@@ -14,29 +14,30 @@ _EXIT_INCOMPLETE = 3
 
 @dataclass(frozen=True, slots=True)
 class ExecResult:
-    """Result of the command in a replica or on a node."""
+    """Result of running a command in one replica or on one node."""
 
     name: str
     node: str
     container_id: str
     node_id: str = ""
     code: int | None = None
-    """``None`` if it could not be started or waited for; ``problem`` then says why, and ``worst`` is used instead."""
+    """The command's exit code, or ``None`` if it did not start or finish. In that case ``problem`` is the error and
+    ``effective_code`` is the exit code to use.
+    """
     stdout: bytes = b""
     stderr: bytes = b""
     skipped: int = 0
-    """Bytes beyond the limit."""
+    """Number of output bytes dropped because of the size limit."""
     problem: str = ""
-    worst: int = 0
+    effective_code: int = 0
 
     @property
     def group_key(self) -> tuple[object, ...]:
-        """Key by which equal results are grouped."""
         return (self.code, self.stdout, self.stderr, self.skipped, self.problem)
 
     @property
     def label(self) -> str:
-        """``web.2 on worker1``."""
+        """A label such as ``web.2 on worker1``."""
         return f"{self.name} on {self.node}" if self.node else self.name
 
 
@@ -46,11 +47,10 @@ class ResultGroup:
 
     results: tuple[ExecResult, ...]
     differs: bool
-    """True unless it is the largest (or first) group."""
+    """Whether this result differs from the most common one, which is that of the first group."""
 
     @property
     def result(self) -> ExecResult:
-        """The common result."""
         return self.results[0]
 
 
@@ -65,5 +65,5 @@ def grouped(results: Sequence[ExecResult]) -> list[ResultGroup]:
 
 def worst(results: Sequence[ExecResult], any_skipped: bool) -> int:
     """Returns the highest exit code, or 3 if all succeeded but some targets were unreachable."""
-    code = max((result.worst for result in results), default=0)
+    code = max((result.effective_code for result in results), default=0)
     return code or (_EXIT_INCOMPLETE if any_skipped else 0)

@@ -1,4 +1,4 @@
-"""Waits until all needed kinds are listed, or the nodes that cannot be queried are known."""
+"""Waits until the data that a command needs has loaded, and reports the nodes that cannot provide it."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ _NOT_LIVE = _GONE | {LinkState.STALE}
 
 @dataclass(frozen=True, slots=True)
 class Need:
-    """The data that a command needs."""
+    """The cluster data that must be loaded before a non-interactive command can run."""
 
     kinds: frozenset[Kind]
-    """Kinds that must be listed, as far as the engine can list them."""
+    """Object kinds to load, if the engine can list them."""
     required: frozenset[Kind] = frozenset()
-    """Kinds without which the command fails."""
+    """Object kinds that must load, or the command fails."""
     everywhere: bool = False
     """True to query each node's own engine; false if the managers have all the data."""
     only: str = ""
-    """The id of the one node whose engine is waited for; empty for all."""
+    """If set, wait only for the engine of the node with this ID."""
     services: frozenset[str] = frozenset()
-    """Services, by id, whose tasks must have been listed."""
+    """IDs of the services whose tasks must be loaded."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,34 +48,34 @@ class SkippedNode:
 
 @dataclass(frozen=True, slots=True)
 class SettleProgress:
-    """Progress towards the data that a command needs."""
+    """Loading status of the data that a command needs."""
 
     failed: BackendError | None = None
-    """The error that prevents a result."""
+    """Set if an error prevents the data from loading."""
     waiting: tuple[str, ...] = ()
-    """Kinds that the engine has not listed yet."""
+    """Object kinds that are still being loaded from the engine."""
     pending: frozenset[str] = frozenset()
     """IDs of the nodes whose engines have not responded yet."""
 
     @property
     def complete(self) -> bool:
-        """True once nothing is outstanding."""
+        """Whether all the needed data has loaded."""
         return not self.waiting and not self.pending
 
 
 @dataclass(slots=True)
 class Settled:
-    """The resulting snapshot, and the nodes missing from it."""
+    """The result of waiting for cluster data: the snapshot, and the nodes whose data is missing from it."""
 
     snapshot: Snapshot
     skipped: tuple[SkippedNode, ...] = field(default=())
 
 
 def settle_progress(snapshot: Snapshot, need: Need) -> SettleProgress:
-    """Compares a snapshot with what is needed."""
+    """Returns which of the data in ``need`` is still missing from the snapshot."""
     link = snapshot.link
     if link.state in _GONE:
-        return SettleProgress(failed=Unreachable(link.problem or "The engine does not answer.", hint=link.hint))
+        return SettleProgress(failed=Unreachable(link.problem or "The engine does not respond.", hint=link.hint))
     if link.state is not LinkState.LIVE or snapshot.engine is None:
         return SettleProgress(waiting=("engine",))
     blocked = snapshot.manager_problem
@@ -93,7 +93,7 @@ def _manager_hint(snapshot: Snapshot) -> str:
         return ""
     managers = [address for _, address in snapshot.engine.swarm.remote_managers] if snapshot.engine else []
     where = managers[0].rpartition(":")[0] if managers else "MANAGER"
-    return f"Ask a manager: {command_line('dnet-tui -H', f'ssh://{where}')} ..."
+    return f"Connect to a manager: {command_line('dnet-tui -H', f'ssh://{where}')} ..."
 
 
 def _listed(snapshot: Snapshot, kind: Kind, node_id: str) -> bool:
@@ -127,11 +127,10 @@ def _pending(snapshot: Snapshot, node: Node, need: Need) -> bool:
 
 
 def skipped_nodes(
-    snapshot: Snapshot, need: Need, late: frozenset[str] = frozenset(), limit: float = 0.0
+    snapshot: Snapshot, need: Need, late: frozenset[str] = frozenset(), limit: float = 0.0, *, ssh: bool = True
 ) -> list[SkippedNode]:
-    """Returns the nodes with missing data, by name.
-
-    ``late`` are those that did not respond within ``limit`` seconds.
+    """Returns the nodes with missing data, sorted by name. ``late`` contains the nodes that did not respond within
+    ``limit`` seconds. ``ssh`` is false if SSH is disabled.
     """
     skipped: list[SkippedNode] = []
     for node in sorted(_others(snapshot), key=lambda node: (node.name, node.id)):
@@ -141,9 +140,9 @@ def skipped_nodes(
                 # The managers cannot reach it either, so its tasks are as it last reported them.
                 skipped.append(SkippedNode(node.name, node.id, f"{node.state}; its tasks may have changed"))
         elif node.id in late:
-            skipped.append(SkippedNode(node.name, node.id, f"no answer within {limit:g} s"))
+            skipped.append(SkippedNode(node.name, node.id, f"no response within {limit:g} s"))
         elif link is None:
-            skipped.append(SkippedNode(node.name, node.id, _no_link(node)))
+            skipped.append(SkippedNode(node.name, node.id, _no_link(node, ssh)))
         elif link.state in _NOT_LIVE:
             skipped.append(SkippedNode(node.name, node.id, _problem(link), link.hint))
     if need.everywhere and snapshot.in_swarm and snapshot.manager_problem:
@@ -151,12 +150,14 @@ def skipped_nodes(
     return skipped
 
 
-def _no_link(node: Node) -> str:
-    return "not connected" if node.state == "ready" else node.state
+def _no_link(node: Node, ssh: bool) -> str:
+    if node.state != "ready":
+        return node.state
+    return "not connected" if ssh else "not connected, SSH is off"
 
 
 def _problem(link: Link) -> str:
-    return link.problem or "no answer"
+    return link.problem or "no response"
 
 
 def _unknown_nodes_reason(snapshot: Snapshot) -> str:
@@ -165,18 +166,18 @@ def _unknown_nodes_reason(snapshot: Snapshot) -> str:
 
 @dataclass(frozen=True, slots=True)
 class ConnectedCluster:
-    """Cluster that a command works on, maybe still connecting, with the settings of its context."""
+    """The cluster that a command operates on, with its context's settings. It may still be connecting."""
 
     cluster: Cluster
     context: str = ""
-    """Its name, or its address where it has none."""
+    """The context name, or the engine address if there is no name."""
     readonly: bool | str = False
     production: bool = False
     demo: bool = False
 
 
 class ClusterWatch:
-    """Waits for changes of a cluster, as a context manager."""
+    """Context manager for waiting until a cluster changes."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -192,8 +193,8 @@ class ClusterWatch:
     def __exit__(self, *_: object) -> None:
         self._unsubscribe()
 
-    async def change(self, seconds: float | None = None) -> bool:
-        """Waits up to ``seconds`` for the next change. Returns whether there was one."""
+    async def wait_for_change(self, seconds: float | None = None) -> bool:
+        """Waits up to ``seconds`` for the cluster's state to change. Returns ``False`` on timeout."""
         try:
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
@@ -202,18 +203,18 @@ class ClusterWatch:
         self._changed.clear()
         return True
 
-    async def gather(self, seconds: float) -> None:
-        """Waits for more changes, to handle them together."""
+    async def debounce(self, seconds: float) -> None:
+        """Sleeps for ``seconds``, so that changes arriving in the meantime can be handled as one batch."""
         await asyncio.sleep(seconds)
         self._changed.clear()
 
     async def settle(self, need: Need, limit: float, clock: Callable[[], float] = time.monotonic) -> Settled:
-        """Waits until all needed data has arrived. After ``limit`` seconds, other nodes that are still pending are
-        skipped.
+        """Waits until the cluster data described by ``need`` has loaded.
 
-        Raises ``BackendError`` if the primary engine is unreachable, times out, or cannot provide the data.
+        Remote nodes that have not responded after ``limit`` seconds are skipped. Raises ``BackendError`` if the engine
+        that dnet-tui connects to directly is unreachable, times out, or cannot provide the data.
         """
-        deadline = clock() + limit
+        deadline, ssh = clock() + limit, self._cluster.nodes is not None
         while True:
             self._changed.clear()
             snapshot = self._cluster.snapshot
@@ -221,9 +222,9 @@ class ClusterWatch:
             if progress.failed is not None:
                 raise progress.failed
             if progress.complete:
-                return Settled(snapshot, tuple(skipped_nodes(snapshot, need)))
+                return Settled(snapshot, tuple(skipped_nodes(snapshot, need, ssh=ssh)))
             left = deadline - clock()
-            if left <= 0 or not await self.change(left):
+            if left <= 0 or not await self.wait_for_change(left):
                 break
         snapshot = self._cluster.snapshot
         progress = settle_progress(snapshot, need)
@@ -232,14 +233,14 @@ class ClusterWatch:
         if progress.waiting:
             raise TimedOut(
                 _timeout_message(snapshot, progress, limit),
-                hint=snapshot.link.hint or "--timeout SECONDS waits longer.",
+                hint=snapshot.link.hint or "Use --timeout SECONDS to wait longer.",
             )
-        return Settled(snapshot, tuple(skipped_nodes(snapshot, need, progress.pending, limit)))
+        return Settled(snapshot, tuple(skipped_nodes(snapshot, need, progress.pending, limit, ssh=ssh)))
 
 
 def _timeout_message(snapshot: Snapshot, progress: SettleProgress, limit: float) -> str:
     problem = snapshot.link.problem or snapshot.manager_problem
     if problem:
-        return f"There was no answer within {limit:g} s: {problem}"
-    what = "" if progress.waiting == ("engine",) else f" list {', '.join(progress.waiting[:3])}"
-    return f"The engine did not{what or ' answer'} within {limit:g} s."
+        return f"No response within {limit:g} s: {problem}"
+    action = "" if progress.waiting == ("engine",) else f" list {', '.join(progress.waiting[:3])}"
+    return f"The engine did not{action or ' respond'} within {limit:g} s."

@@ -1,4 +1,4 @@
-"""``trace``: why A cannot reach B."""
+"""``trace``: diagnoses why one endpoint cannot reach another."""
 
 from __future__ import annotations
 
@@ -25,18 +25,21 @@ _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
 
 async def run(cluster: Cluster, args: Arguments) -> int:
-    """Prints the report and returns the exit code. Raises ``UsageError``."""
+    """Traces the network path from a source to a destination, prints the report and returns the exit code.
+
+    Raises ``UsageError``.
+    """
     if len(args.positionals) != 2 or not all(map(str.strip, args.positionals)):
-        raise UsageError("trace takes two ends: dnet-tui trace web db:5432")
+        raise UsageError("trace takes a source and a destination: dnet-tui trace web db:5432")
     a, b = args.positionals
-    read = parse_endpoint(b)
-    if isinstance(read, str):
-        raise UsageError(read)
+    endpoint = parse_endpoint(b)
+    if isinstance(endpoint, str):
+        raise UsageError(endpoint)
     try:
         with ClusterWatch(cluster) as watch:
             result = await watch.settle(_NEED, args.timeout)
             try:
-                source, to = resolve_name(result.snapshot, a, KINDS), target(result.snapshot, *read)
+                source, to = resolve_name(result.snapshot, a, KINDS), target(result.snapshot, *endpoint)
                 resolved = not isinstance(to, str) or not to or is_address(to)
             except (BackendError, LookupError):
                 resolved = False
@@ -45,8 +48,8 @@ async def run(cluster: Cluster, args: Arguments) -> int:
                 everywhere = replace(_NEED, kinds=_NEED.kinds | {Kind.CONTAINER}, everywhere=True)
                 cluster.watch(Interest(kinds=everywhere.kinds))
                 result = await watch.settle(everywhere, args.timeout)
-                source, to = resolve_name(result.snapshot, a, KINDS, result.skipped), target(result.snapshot, *read)
-        report = await trace(cluster, source, to, read[1], read[2])
+                source, to = resolve_name(result.snapshot, a, KINDS, result.skipped), target(result.snapshot, *endpoint)
+        report = await trace(cluster, source, to, endpoint[1], endpoint[2])
     except LookupError as error:
         raise UsageError(str(error.args[0])) from None
     except NotFound as error:
@@ -70,10 +73,10 @@ def _print(report: TraceReport) -> None:
         rows.append(("cause", fault.cause.value))
         rows += [("", line) for line in fault.evidence]
         if fault.fix:
-            rows.append(("mend", fault.fix + (f"   on {fault.fix_on}" if fault.fix_on else "")))
+            rows.append(("fix", fault.fix + (f"   on {fault.fix_on}" if fault.fix_on else "")))
     if report.also:
         rows.append(("also", report.also))
-    rows.append(("way", f"{first.source} → {first.target}, {report.seconds:.1f} s"))
+    rows.append(("path", f"{first.source} → {first.target}, {report.seconds:.1f} s"))
     for label, text in rows:
         plain.write(f"{label:<9}{clean(text)}\n")
     for hop in first.hops:

@@ -60,7 +60,7 @@ def spans(text: str) -> tuple[Span, ...]:
 
 
 def strip(text: str) -> str:
-    """Returns the visible text, which search, filter, copy and save operate on."""
+    """Removes ANSI escape sequences from a log line. Search, filter, copy and save operate on the result."""
     if "\x1b" not in text and "\x9b" not in text:
         return text
     return _ESCAPE.sub("", text)

@@ -24,21 +24,24 @@ MAX_BYTES = 64 * 1024 * 1024
 
 @dataclass(eq=False, slots=True)
 class LogNote:
-    """A note between lines: skipped lines, the end of a stream, or a user's marker. Its text may change."""
+    """A note inserted between log lines, for skipped lines, the end of a stream or a user's marker. ``text`` is
+    mutable.
+    """
 
     text: str
     style: str
-    """``warn`` for lost lines, otherwise ``faint``."""
+    """The note's text style: ``warn`` if it reports lost log lines, otherwise ``faint``."""
 
 
 Entry = LogLine | LogNote
 
 
 class LogBuffer:
-    """A bounded list of entries with a filtered view.
+    """A bounded list of log entries with a filtered view.
 
-    Holds up to ``limit`` lines and ``MAX_BYTES``. The view is the whole list, or the visible indices if ``only_hits``
-    is set or sources are hidden. Indices count from the start of the log; ``first`` is the oldest one still stored.
+    Stores up to ``limit`` lines and ``MAX_BYTES``. The view contains all entries, unless ``only_hits`` is set or
+    sources are hidden. Indices count from the start of the log; ``first`` is the index of the oldest entry still
+    stored.
     """
 
     def __init__(self, limit: int = 100_000) -> None:
@@ -58,15 +61,15 @@ class LogBuffer:
         self.only_hits = False
         self.hidden: frozenset[str] = frozenset()
         self.sources: dict[str, str] = {}
-        """Sources in order of appearance, with their node."""
+        """Maps each source to its node ID, in order of first appearance."""
         self._times: list[float] = []
-        """The sort time of each entry."""
+        """The timestamp by which each entry is sorted."""
         self._newest = float("-inf")
         self._arranged = 0
         """Number of leading entries that are sorted by time."""
 
     def __len__(self) -> int:
-        """Counts the entries shown."""
+        """Returns the number of visible entries."""
         return len(self._entries) if self._shown is None else len(self._shown)
 
     @property
@@ -75,15 +78,18 @@ class LogBuffer:
         return len(self._entries)
 
     def __getitem__(self, position: int) -> Entry:
-        """The entry at a position of the view."""
+        """Returns the visible entry at ``position``; entries hidden by the filter are not counted."""
         return self._entries[position if self._shown is None else self._shown[position] - self.first]
 
     def index(self, position: int) -> int:
-        """The index in the whole log of a position of the view."""
+        """Converts a position among the visible entries to an index counted from the start of the log."""
         return position + self.first if self._shown is None else self._shown[position]
 
     def position(self, index: int) -> int:
-        """Returns the view position at or after a log index."""
+        """Converts an index counted from the start of the log to a position among the visible entries.
+
+        A hidden entry maps to the next visible one.
+        """
         if self._shown is None:
             return min(max(index - self.first, 0), max(len(self._entries) - 1, 0))
         return min(bisect_left(self._shown, index), max(len(self._shown) - 1, 0))
@@ -113,13 +119,13 @@ class LogBuffer:
             index += 1
 
     def append(self, batch: LogBatch, *, past: bool = False) -> None:
-        """Appends a batch, preceded by a note if lines were skipped.
+        """Appends a batch of log lines, preceded by a note if lines were skipped.
 
-        ``past`` marks backlog lines, which are sorted by timestamp however late they arrive.
+        ``past`` marks lines written before the stream opened, which are sorted by timestamp however late they arrive.
         """
         if batch.skipped:
             self.skipped += batch.skipped
-            self.mark(f"▲ {batch.skipped:,} lines skipped: the log is too fast", "warn")
+            self.add_note(f"▲ {batch.skipped:,} lines skipped: the log is too fast", "warn")
         self.received += len(batch.lines)
         self._bytes += sum(getsizeof(line.text) for line in batch.lines)
         for line in batch.lines:
@@ -133,7 +139,9 @@ class LogBuffer:
         self._trim()
 
     def _record_times(self, lines: Iterable[LogLine], past: bool) -> None:
-        """Records the sort times of new lines; a line without a timestamp follows its predecessor."""
+        """Records the timestamps by which new lines are sorted. A line without a timestamp sorts after the previous
+        line.
+        """
         times, newest, before = self._times, self._newest, self._newest
         in_order = self._arranged == len(times)
         for line in lines:
@@ -151,12 +159,12 @@ class LogBuffer:
         if in_order:
             self._arranged = len(times)
 
-    def arrange(self, *indices: int) -> tuple[int, ...]:
-        """Sorts late entries into place and returns the new positions of ``indices``. Free if all arrived in order."""
-        times, done = self._times, self._arranged
-        if done == len(times):
+    def sort_by_time(self, *indices: int) -> tuple[int, ...]:
+        """Sorts the log entries by timestamp, and returns the new index of each entry in ``indices``."""
+        times, sorted_count = self._times, self._arranged
+        if sorted_count == len(times):
             return indices
-        start = bisect_right(times, min(times[done:]), 0, done)
+        start = bisect_right(times, min(times[sorted_count:]), 0, sorted_count)
         order = sorted(range(start, len(times)), key=times.__getitem__)
         self._entries[start:] = [self._entries[at] for at in order]
         self._times[start:] = [times[at] for at in order]
@@ -166,8 +174,8 @@ class LogBuffer:
         moved = {old + self.first: new + self.first for new, old in enumerate(order, start)} if indices else {}
         return tuple(moved.get(index, index) for index in indices)
 
-    def mark(self, text: str, style: str = "faint", at: float | None = None) -> LogNote:
-        """Adds a note after the newest line, or at time ``at``."""
+    def add_note(self, text: str, style: str = "faint", at: float | None = None) -> LogNote:
+        """Inserts a note, such as ``restarted``, after the newest log line or at time ``at``."""
         note = LogNote(text, style)
         in_order = self._arranged == len(self._times)
         self._times.append(self._newest if at is None else min(at, self._newest))
@@ -180,7 +188,7 @@ class LogBuffer:
     def _trim(self) -> None:
         if len(self._entries) <= self._limit + self._block and self._bytes <= MAX_BYTES:
             return
-        self.arrange()
+        self.sort_by_time()
         evicted, excess, room = 0, len(self._entries) - self._limit, MAX_BYTES * 9 // 10
         while evicted < excess or self._bytes > room:
             if isinstance(entry := self._entries[evicted], LogLine):
@@ -195,7 +203,7 @@ class LogBuffer:
             self._shown = [index for index in self._shown if index >= self.first]
 
     def clear(self) -> None:
-        """Discards all lines (``C``); indices keep counting."""
+        """Discards all log lines. Entry indices continue from where they were instead of restarting at 0."""
         self.first += len(self._entries)
         self._entries.clear()
         self._times.clear()
@@ -205,13 +213,19 @@ class LogBuffer:
             self._shown = []
 
     def set_search(self, text: str, *, typing: bool = False) -> Search:
-        """Sets the search expression; see :func:`tui.logs.search.search`."""
+        """Sets the log search, such as ``timeout`` or ``level=error``, and recomputes the matches.
+
+        See :func:`tui.logs.search.search` for the syntax.
+        """
         self.search = search(text, typing=typing)
         self._refilter()
         return self.search
 
     def show(self, *, only_hits: bool | None = None, hidden: frozenset[str] | None = None) -> None:
-        """Sets which lines are shown."""
+        """Sets the filter: whether to show only search matches, and which tasks or containers to hide.
+
+        An argument of ``None`` leaves that setting unchanged.
+        """
         if only_hits is not None:
             self.only_hits = only_hits
         if hidden is not None:
@@ -219,7 +233,7 @@ class LogBuffer:
         self._refilter()
 
     def _refilter(self, start: int = 0) -> None:
-        """Filters the entries again, beginning at ``start``."""
+        """Recomputes the search matches and the visible entries, from offset ``start`` in the buffer."""
         index = self.first + start
         entries = self._entries[start:]
         hits = [self.is_hit(entry) for entry in entries] if self.search else [False] * len(entries)
@@ -235,6 +249,6 @@ class LogBuffer:
         ]
 
     def lines(self) -> list[LogLine]:
-        """The lines that are shown, for saving."""
-        self.arrange()
+        """Returns the visible lines, for saving."""
+        self.sort_by_time()
         return [entry for entry in (self[i] for i in range(len(self))) if isinstance(entry, LogLine)]

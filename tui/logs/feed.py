@@ -41,7 +41,7 @@ CONCURRENT_WINDOW = 10.0
 
 
 class _Replay:
-    """Detects whether arriving lines are still part of the log's backlog."""
+    """Guesses from arrival times whether a log stream is still sending old lines (its backlog) or live ones."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -50,7 +50,7 @@ class _Replay:
         self._over = False
 
     def __call__(self) -> bool:
-        """Call on each arrival; returns true while the backlog lasts."""
+        """Records that lines have just arrived, and returns whether they are old lines rather than live output."""
         now = self._clock()
         self._over = self._over or now - self._started > BACKLOG_TIMEOUT or now - self._last > BACKLOG_IDLE
         self._last = now
@@ -58,7 +58,10 @@ class _Replay:
 
 
 class LogFeed:
-    """Reads the log of ``key`` until it ends or ``stop`` is called; calls ``on_change`` after each batch."""
+    """Streams the log of a service, task or container into a buffer until it ends or ``stop`` is called.
+
+    ``on_change`` is called after each batch of lines.
+    """
 
     def __init__(
         self,
@@ -72,7 +75,10 @@ class LogFeed:
         name: str = "",
         outages: Outages | None = None,
     ) -> None:
-        """``name`` and ``outages`` are for feeds that share a buffer; ``name`` prefixes this feed's notes."""
+        """If several feeds write to one buffer, pass the same ``outages`` to all and a different ``name`` to each.
+
+        ``name`` prefixes the notes that this feed inserts into the log.
+        """
         self._cluster = cluster
         self._key = key
         self._options = options
@@ -87,17 +93,17 @@ class LogFeed:
         self._arrivals: deque[tuple[float, int]] = deque(maxlen=64)
         self._tasks: list[asyncio.Task[None]] = []
         self._reading: asyncio.Timeout | None = None
-        """Interrupts the reading, to request the log again."""
+        """Timeout used to interrupt the current read, so that the log is requested again."""
         self._from: float | None = None
-        """Time from which to request the log again, if earlier than the newest lines."""
+        """The time from which to request the log again in order to fill a gap; ``None`` if no gap is known."""
         self._engine_message = ""
-        """The engine's last message within the log stream."""
+        """The last message that the engine itself wrote into the log stream."""
         self._known_ended: frozenset[str] = frozenset()
-        """Tasks that had ended at the last check."""
+        """IDs of this log's Swarm tasks that were known to have ended when they were last checked."""
         self._resumed = False
-        """True from the second request on."""
+        """True once the log has been requested more than once."""
         self._end_reason = ""
-        """Reason for the end, once all lines have arrived."""
+        """Why the log ended. Set once all lines have arrived."""
         self._at_end: int | None = None
         """Number of lines received when the log ended."""
         self.ended = ""
@@ -107,7 +113,9 @@ class LogFeed:
         self.lost = False
         """True while the connection is lost."""
         self._unrelayed: dict[str, tuple[float, list[asyncio.Task[None]]]] = {}
-        """Nodes (by ID) whose lines the manager does not relay, with the time since when and their direct readers."""
+        """Nodes whose lines the manager does not relay, by ID. Each value is (start time of the gap, asyncio tasks that
+        read from the node directly).
+        """
         self.unreadable: Unreadable | None = None
         """Set if the log driver does not support reading."""
 
@@ -126,16 +134,23 @@ class LogFeed:
 
     @property
     def missing(self) -> Collection[str]:
-        """Nodes (by ID) whose lines are missing."""
+        """IDs of the nodes whose log lines cannot currently be read."""
         return self._outages.missing.keys()
 
     @property
     def over(self) -> str:
-        """Why the log ended, as a sentence fragment; set while the last lines are still arriving."""
+        """Why the log ended, as a sentence fragment. Unlike ``ended``, it is already set while the last lines are
+        arriving.
+        """
         return self.ended or (self._why_over() if self._is_over() else "")
 
+    @property
+    def sources(self) -> Collection[str]:
+        """IDs of the tasks or containers that have written to this log."""
+        return self._seen.newest.keys()
+
     def rate(self) -> float:
-        """Returns lines per second over the last two seconds, excluding the backlog."""
+        """Returns the log's lines per second over the last two seconds, excluding old lines sent at the start."""
         now = self._clock()
         return sum(count for at, count in self._arrivals if now - at <= WINDOW) / WINDOW
 
@@ -187,7 +202,10 @@ class LogFeed:
                 self._on_batch(batch)
 
     def _resume_options(self) -> LogOptions:
-        """Options to continue the log without a gap, with a small overlap."""
+        """Returns the options for requesting the log again after an interruption.
+
+        The request starts slightly before the last lines received, so that none are lost.
+        """
         newest = self._seen.newest
         if not newest:
             self._from = None
@@ -212,7 +230,7 @@ class LogFeed:
         self.waiting = self.lost = False
         self.ended = why
         if self._at_end != self._received and not marked:
-            self._buffer.mark(f"{self._name}{why}")
+            self._buffer.add_note(f"{self._name}{why}")
         self._at_end = self._received
         self._on_change()
 
@@ -234,19 +252,22 @@ class LogFeed:
         lines = self._seen.new(lines)
         if lines and self._at_end is not None:
             self._at_end = None
-            self._buffer.mark(f"{self._name}restarted")
+            self._buffer.add_note(f"{self._name}restarted")
         self._received += len(lines)
         self._buffer.append(LogBatch(lines, skipped), past=past)
         if past:
             self._outages.fill_gaps(lines)
         newest = max((line.time for line in lines if line.time is not None), default=None)
+        if past and newest is not None:
+            newest = max(newest, time.time())  # even the last lines of the backlog may be hours old
         fresh = sum(1 for line in lines if line.time is None or newest is None or line.time > newest - WINDOW)
         self._arrivals.append((self._clock(), fresh))
         self._on_change()
 
     async def _read_remaining(self) -> None:
-        """Reads an exited container's remaining output; engines often withhold an unterminated last line from
-        followers.
+        """Reads an exited container's remaining output.
+
+        While a log is being followed, Docker often withholds a last line that has no trailing newline.
         """
         with suppress(BackendError):
             async with self._cluster.logs(self._key, replace(self._resume_options(), follow=False)) as batches:
@@ -258,7 +279,9 @@ class LogFeed:
         return container is not None and container.state == "running"
 
     async def _until(self, condition: Callable[[], bool], limit: float | None = None) -> None:
-        """Waits up to ``limit`` seconds for a condition on tasks or containers."""
+        """Waits up to ``limit`` seconds until ``condition`` is true, rechecking it whenever tasks
+        or containers change.
+        """
         met = asyncio.Event()
 
         def changed(changes: Changes) -> None:
@@ -277,7 +300,7 @@ class LogFeed:
     # Monitoring
 
     async def _monitor(self) -> None:
-        """Requests the log again when lines are missing."""
+        """Periodically checks whether the stream has missed log lines, and requests the log again if so."""
         last_ok = self._clock()
         self._known_ended = self._ended()
         self._note_missing(self._down())
@@ -305,17 +328,18 @@ class LogFeed:
                     return self._finish(self._why_over())
                 continue
             if not {line.source for line in late} <= self._known_ended:
-                self._buffer.mark("▲ some lines were missing: requested again", "warn")
+                self._buffer.add_note("▲ some lines were missing; refetching", "warn")
             # For a task that started since the last good check, request everything.
             new = self._clock() - last_ok + GRACE
             starts = [self._seen.newest.get(line.source, (line.time or 0.0) - new) for line in late]
             self._restart_from(min([*starts, *back]))
 
     async def _newest(self) -> list[LogLine] | None:
-        """Returns the newest line of each task on responding nodes; ``None`` if the manager does not respond.
+        """Fetches the newest line of each task on the nodes that respond; returns ``None`` if the manager does not
+        respond.
 
-        Uses a follow request: after a network partition a manager may refuse to query a node yet still relay followed
-        logs. Raises ``NotFound`` if the object was removed.
+        Uses a follow request, because after a network partition a manager may reject one-off log requests for a node
+        but still stream its logs. Raises ``NotFound`` if the object was removed.
         """
         first: dict[str, LogLine] = {}
         last: dict[str, LogLine] = {}
@@ -340,30 +364,33 @@ class LogFeed:
         return None
 
     def _writing(self) -> set[str]:
-        """The nodes of tasks that have written something and have not ended."""
+        """Returns the IDs of the nodes that run an unfinished task that has written to this log."""
         tasks = self._cluster.snapshot.tasks
         return {tasks[by].node_id for by in self._seen.newest if by in tasks and not tasks[by].is_over}
 
     def _ended(self) -> frozenset[str]:
-        """Returns the IDs of the object's tasks that have ended."""
+        """Returns the IDs of this log's tasks that have ended."""
         tasks = self._cluster.snapshot.tasks.values()
         return frozenset(task.id for task in tasks if task.is_over and self._key.id in (task.id, task.service_id))
 
     def _is_over(self) -> bool:
-        """True for a task that has ended."""
+        """True if the log belongs to a task that has ended."""
         task = self._cluster.snapshot.tasks.get(self._key.id)
         return task is not None and task.is_over
 
     def _why_over(self) -> str:
         node = self._cluster.snapshot.nodes.get(self._cluster.snapshot.tasks[self._key.id].node_id)
         if node is not None and node.state != "ready" and not self._received:
-            return f"{node.name} does not answer: its log is not available"
+            return f"{node.name} does not respond: its log is not available"
         return "the log ended with its task"
 
     # Nodes that the manager cannot reach
 
     def _tasks_on(self, node_id: str) -> list[Task]:
-        """Returns the object's tasks that have a container on a node; for a service, only unfinished ones."""
+        """Returns this log's tasks that have a container on the node.
+
+        For a service log, finished tasks are excluded.
+        """
         return [
             task
             for task in self._cluster.snapshot.tasks.values()
@@ -373,14 +400,17 @@ class LogFeed:
         ]
 
     def _down(self) -> set[str]:
-        """Returns the down nodes that run its tasks; a manager waits for these without reporting an error."""
+        """Returns the nodes that are down and have tasks of this log. A manager waits for such nodes without reporting
+        an error.
+        """
         nodes = self._cluster.snapshot.nodes.values()
         return {node.id for node in nodes if node.state == "down" and self._tasks_on(node.id)}
 
     def _note_missing(self, missing: set[str]) -> list[float]:
-        """Starts direct readers for nodes that the manager does not relay, and stops those for nodes that are back.
+        """Reads logs directly from the engines of the ``missing`` nodes, whose lines the manager no longer relays.
 
-        Returns the times from which the recovered nodes' logs must be requested again.
+        Stops doing so for nodes that are no longer missing, and returns the time at which each of those went missing.
+        The log must be requested again from that time.
         """
         since: list[float] = []
         for node_id in self._unrelayed.keys() - missing:
@@ -433,7 +463,7 @@ class LogFeed:
         )
 
     async def _late(self, lines: list[LogLine]) -> list[LogLine]:
-        """Lines that are overdue."""
+        """Waits for a grace period, then returns the ``lines`` that the stream has still not delivered."""
         while True:
             newest = self._seen.newest
             lines = [line for line in lines if line.time and line.time > newest.get(line.source, 0.0)]
@@ -462,9 +492,9 @@ class LogFeed:
     # Log drivers
 
     async def _explain(self) -> None:
-        """Adds a note if the log driver is why no lines arrive; a manager does not report that."""
+        """Adds a note if the log is empty because its log driver cannot be read. Managers do not report this case."""
         self.unreadable = await unreadable(self._cluster, self._key)
         if self.unreadable is not None:
-            self._buffer.mark(f"▲ {self._name}{self.unreadable.why}", "warn")
-            self._buffer.mark(self.unreadable.fix)
+            self._buffer.add_note(f"▲ {self._name}{self.unreadable.why}", "warn")
+            self._buffer.add_note(self.unreadable.fix)
             self._on_change()

@@ -42,7 +42,7 @@ _PAIR = re.compile(rf'([\w.@/-]+)=(?:{_TEXT}(?=\s|$)|([^\s"]\S*|(?=\s|$)))(?:\s+
 
 
 def level(text: str) -> str:
-    """Returns the style for a line's level, or an empty string if it has none."""
+    """Returns the display style for a log line's level, such as ``err`` for ``ERROR``; empty if none applies."""
     match = _LEVEL.match(text[:80])
     return STYLES[match["word"][:3].lower()] if match else ""
 
@@ -52,7 +52,7 @@ class _Object(list[tuple[str, Any]]):
 
 
 class _Number(str):
-    """A JSON number as it was written."""
+    """A JSON number kept as its source text."""
 
     __slots__ = ()
 
@@ -61,9 +61,9 @@ _DECODER = json.JSONDecoder(object_pairs_hook=_Object, parse_int=_Number, parse_
 
 
 def readable(text: str) -> Line | None:
-    """Formats a structured line as level, message and remaining fields; ``None`` for other lines.
+    """Formats a JSON or logfmt log line as level, message and remaining fields; ``None`` for other lines.
 
-    Its own timestamp is omitted, since the engine's precedes each line.
+    The line's timestamp field is omitted, since the engine's timestamp is already shown.
     """
     fields = _fields(text.strip()) if len(text) <= _MAX_LINE else None
     if not fields:
@@ -81,7 +81,7 @@ def readable(text: str) -> Line | None:
 
 
 def _take(fields: list[tuple[str, str]], names: Sequence[str], fits: Callable[[str], object] = bool) -> str:
-    """Removes the first field with one of ``names`` whose value fits, and returns that value."""
+    """Removes the first field whose name is in ``names`` and whose value passes ``fits``, and returns that value."""
     for wanted in names:
         for index, (name, value) in enumerate(fields):
             if name == wanted and fits(value):
@@ -135,9 +135,10 @@ def _unescaped(text: str) -> str:
 
 
 def reader(name: str) -> Callable[[str], str | None]:
-    """Returns a function that extracts one field from a line, or ``None`` if it is absent.
+    """Returns a function that extracts the field ``name`` from a JSON or logfmt log line.
 
-    Lines are not fully parsed, since a search scans many. The level is also found in unstructured lines.
+    That function returns ``None`` if the field is absent. Lines are not fully parsed, since a search scans many. The
+    level is also found in unstructured lines.
     """
     levels = name.lower() in LEVELS
     names = tuple(one.lower() for one in LEVELS) if levels else (name.lower(),)

@@ -25,7 +25,7 @@ _OPTIONS = LogOptions(follow=False, tail=LOG_LINES)
 
 
 class LastLinesReader:
-    """Fetches and caches last log lines for one connection."""
+    """Fetches the last log lines of tasks in the background, and caches them by task ID."""
 
     def __init__(self, cluster: Cluster, on_loaded: Callable[[Task], None]) -> None:
         """``on_loaded`` is called with a task once its lines have been fetched."""
@@ -43,7 +43,7 @@ class LastLinesReader:
         """Starts fetching a task's last log lines, unless already requested."""
         if task.id not in self.by_task:
             self._store(task, LastLogLines(loading=True))
-            work = asyncio.create_task(self._read(task), name="last words")
+            work = asyncio.create_task(self._read(task), name="last log lines")
             self._running.add(work)
             work.add_done_callback(self._running.discard)
 
@@ -57,9 +57,9 @@ class LastLinesReader:
 
 
 async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
-    """Fetches a task's last log lines from the managers, falling back to its node's engine.
+    """Fetches a task's last log lines from the managers, falling back to the engine on the task's node.
 
-    That engine also knows whether the container still exists.
+    The fallback also detects whether the container still exists.
     """
     snapshot = cluster.snapshot
     node = snapshot.nodes.get(task.node_id)
@@ -77,7 +77,7 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
         return LastLogLines(problem=f"its container was removed from {where}, and its log with it")
     except (BackendError, TimeoutError) as error:
         if node is not None and node.state == "down":
-            return LastLogLines(problem=f"{node.name} does not answer: {error}".removesuffix(": "))
+            return LastLogLines(problem=f"{node.name} does not respond: {error}".removesuffix(": "))
     if not tail.lines and not tail.problem:
         why = await unreadable(cluster, task.key)
         return LastLogLines(problem=why.why if why else "")
@@ -85,7 +85,7 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
 
 
 async def _read_tail(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) -> LastLogLines:
-    """Raises ``NotFound`` if the container no longer exists."""
+    """Collects the last lines of a log stream. Raises ``NotFound`` if the container no longer exists."""
     lines: deque[str] = deque(maxlen=LOG_LINES)
     engine_messages: deque[str] = deque(maxlen=LOG_LINES)
     problem = ""
@@ -95,7 +95,7 @@ async def _read_tail(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) 
                 lines += [one.text for one in batch.lines if one.stream != ENGINE]
                 engine_messages += [one.text for one in batch.lines if one.stream == ENGINE]
     except TimeoutError:
-        problem = "timeout while reading its log"
+        problem = "timed out reading its log"
     except NotFound:
         raise
     except BackendError as error:
@@ -106,4 +106,4 @@ async def _read_tail(log: AbstractAsyncContextManager[AsyncIterator[LogBatch]]) 
 def _shown(text: str) -> str:
     text = last_state(text)
     text = plain(fields) if (fields := readable(text)) else strip(text)
-    return text if len(text) <= MAX_LENGTH else f"{text[:MAX_LENGTH]} [line cut; the log has more]"
+    return text if len(text) <= MAX_LENGTH else f"{text[:MAX_LENGTH]} [truncated; see the full log]"

@@ -1,4 +1,4 @@
-"""Tracks periods in which part of a log could not be read, and notes each at its position in the log."""
+"""Tracks periods in which part of a log was unavailable, and inserts a note for each into the log."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tui.text.ago import clock
 
 
 @dataclass(slots=True)
-class _Gap:
+class _LogGap:
     node_id: str
     note: LogNote
     since: float
@@ -20,57 +20,64 @@ class _Gap:
 
 
 class Outages:
-    """Shared by the feeds of one buffer, so that an unresponsive node is reported once rather than per service."""
+    """Tracks when a log's connection is lost or a node's lines are unavailable, and adds a note to the log each time.
+
+    All ``LogFeed`` objects of a buffer share one instance, so that an unresponsive node is reported only once.
+    """
 
     def __init__(self, cluster: Cluster, buffer: LogBuffer) -> None:
         self._cluster, self._buffer = cluster, buffer
-        self.missing: dict[str, _Gap] = {}
+        self.missing: dict[str, _LogGap] = {}
         """Nodes whose lines are missing, by ID."""
-        self._closed: list[_Gap] = []
+        self._closed: list[_LogGap] = []
         self._direct: set[str] = set()
         self._lost: set[object] = set()
 
     def lost(self, feed: object, why: object) -> None:
-        """Records that a feed lost its connection."""
+        """Records that a ``LogFeed`` lost its connection. The first such loss adds a note to the log."""
         if not self._lost:
-            self._buffer.mark(f"▲ connection lost: {why}", "warn")
+            self._buffer.add_note(f"▲ connection lost: {why}", "warn")
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """Records that a feed is connected, or no longer needs a connection."""
+        """Records that a ``LogFeed`` has reconnected or ended. When no disconnected feed remains, adds a
+        ``reconnected`` note to the log.
+        """
         if feed in self._lost:
             self._lost.discard(feed)
             if not self._lost:
-                self._buffer.mark("connected again")
+                self._buffer.add_note("reconnected")
 
     def mark_unreadable(self, node_id: str, since: float | None) -> None:
-        """Records that neither the manager nor the node's engine delivers its lines; the last arrived at ``since``."""
+        """Records that a node's lines are unavailable from both the manager and the node's engine. ``since`` is the
+        time of the node's last line.
+        """
         if node_id not in self.missing:
-            note = self._buffer.mark(
-                f"▲ {self._name(node_id)}: not read from here on, its engine does not answer", "warn", since
+            note = self._buffer.add_note(
+                f"▲ {self._name(node_id)}: logs missing from here on, its engine does not respond", "warn", since
             )
-            self.missing[node_id] = _Gap(node_id, note, since or time.time())
+            self.missing[node_id] = _LogGap(node_id, note, since or time.time())
         self._direct.discard(node_id)
 
     def mark_readable(self, node_id: str, *, direct: bool = False) -> None:
-        """Records that a node's lines are arriving, via the manager or ``direct`` from its engine."""
+        """Records that a node's log lines are arriving: via the manager or, if ``direct``, from its own engine."""
         gap = self.missing.pop(node_id, None)
         name = self._name(node_id)
         if gap is not None:
             gap.until = time.time()
-            gap.note.text = f"▲ {name}: not read {_span(gap)}, its engine did not answer"
+            gap.note.text = f"▲ {name}: logs missing {_span(gap)}, its engine did not respond"
             self._closed.append(gap)
         if direct and node_id not in self._direct:
             self._direct.add(node_id)
-            self._buffer.mark(f"{name}: read from its own engine, the manager does not reach it")
+            self._buffer.add_note(f"{name}: reading directly from its engine, the manager cannot reach it")
         elif not direct:
             self._direct.discard(node_id)
 
     def fill_gaps(self, lines: Iterable[LogLine]) -> None:
-        """Updates the notes of gaps that these late lines fill."""
+        """Changes a ``logs missing`` note to say that the lines were read later, if ``lines`` covers that period."""
         for gap in tuple(self._closed):
             if any(line.node_id == gap.node_id and gap.since < (line.time or 0.0) < gap.until for line in lines):
-                gap.note.text = f"{self._name(gap.node_id)} did not answer {_span(gap)}; its lines were read later"
+                gap.note.text = f"{self._name(gap.node_id)} did not respond {_span(gap)}; its lines were read later"
                 gap.note.style = "faint"
                 self._closed.remove(gap)
 
@@ -79,5 +86,5 @@ class Outages:
         return node.name if node is not None else node_id[:12]
 
 
-def _span(gap: _Gap) -> str:
+def _span(gap: _LogGap) -> str:
     return f"from {clock(gap.since, gap.until)} to {clock(gap.until, gap.until)}"

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from backends.api import LogLine
-from backends.model import Snapshot
+from backends.model import Service, Snapshot
 from tui.details.container import container_name
 from tui.logs.ansi import last_state, spans, strip
 from tui.logs.buffer import Entry, LogNote
@@ -27,18 +27,19 @@ class LogDisplayOptions:
     times: bool = True
     wrap: bool = True
     sources: Mapping[str, tuple[str, str]] = field(default_factory=dict)
-    """Source id → (label, style); empty hides the column, as for a single container."""
+    """Maps each task or container ID to the (label, style) shown before its log lines. If empty, no labels are shown.
+    """
     source_width: int = 0
     narrow: bool = False
-    """For 80 columns: omit fractions of seconds."""
+    """Whether to omit fractions of seconds, for 80-column terminals."""
     ascii: bool = False
     raw: bool = False
-    """Show structured and overwritten lines unprocessed."""
+    """Whether to show lines as received, without formatting structured lines or applying carriage returns."""
     local: Callable[[float], time.struct_time] = time.localtime
 
 
 def stamp(seconds: float | None, options: LogDisplayOptions) -> str:
-    """``14:32:06.610``, or without the fraction where it is narrow."""
+    """Formats a timestamp as ``14:32:06.610``, omitting the fraction in narrow mode."""
     if seconds is None:
         return " " * (8 if options.narrow else 12)
     parts = options.local(seconds)
@@ -60,7 +61,7 @@ def _with_hits(text: Line, pattern: re.Pattern[str] | None, current: bool) -> Li
 
 
 def _fold(body: Line, first: int, rest: int) -> list[list[Span]]:
-    """Breaks spans at cell widths; log lines are broken anywhere, since they are not prose."""
+    """Wraps spans to ``first`` cells on the first row and ``rest`` cells on later rows, ignoring word boundaries."""
     rows: list[list[Span]] = [[]]
     room = first
     for text, style in body:
@@ -92,7 +93,7 @@ def rows(
     pattern: re.Pattern[str] | None = None,
     current: bool = False,
 ) -> list[Line]:
-    """The screen rows of one entry, each at most ``columns`` wide."""
+    """Renders a log line or note as screen rows, each at most ``columns`` cells wide."""
     if isinstance(entry, LogNote):
         dash = "-" if options.ascii else "╌"
         text = clean(entry.text)
@@ -126,7 +127,7 @@ def rows(
 
 
 def format_for_file(line: LogLine, options: LogDisplayOptions) -> str:
-    """Line of a saved log: time in UTC, source, text without escape sequences."""
+    """Formats a line for a saved log: UTC time, source, and text without escape sequences."""
     at = "" if line.time is None else time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(line.time))
     fraction = "" if line.time is None else f".{int(line.time * 1000) % 1000:03}Z "
     label = options.sources.get(line.source, ("", ""))[0]
@@ -136,14 +137,20 @@ def format_for_file(line: LogLine, options: LogDisplayOptions) -> str:
 _COLOURS = ("r1", "r2", "r3", "r4", "r5", "r6")
 
 
-def label(snapshot: Snapshot, source: str) -> tuple[str, str]:
-    """Returns (``api.3``, node name) for a task or container ID; a short ID if it is unknown."""
+def _short_name(service: Service) -> str:
+    return service.name.removeprefix(service.stack + "_") if service.stack else service.name
+
+
+def label(snapshot: Snapshot, source: str, service_id: str = "") -> tuple[str, str]:
+    """Returns (label, node name) for the task or container with ID ``source``, such as ``("api.3", "worker-1")``.
+
+    An unknown source is labelled with its short ID. ``service_id`` is the service whose log the source wrote to; it is
+    used to label tasks that the swarm has removed.
+    """
     task = snapshot.tasks.get(source)
     if task is not None:
         service = snapshot.services.get(task.service_id)
-        name = service.name if service else task.service_id[:12]
-        if service and service.stack:
-            name = name.removeprefix(service.stack + "_")
+        name = _short_name(service) if service else task.service_id[:12]
         node = snapshot.nodes.get(task.node_id)
         where = node.name if node else ""
         return (f"{name}.{task.slot}" if task.slot else f"{name}.{where or source[:5]}"), where
@@ -151,19 +158,25 @@ def label(snapshot: Snapshot, source: str) -> tuple[str, str]:
     if container is not None:
         node = snapshot.nodes.get(container.node_id)
         return container_name(container, snapshot), node.name if node else ""
-    return source[:12], ""
+    service = snapshot.services.get(service_id)
+    return f"{_short_name(service)}.{source[:5]}" if service else source[:12], ""
 
 
-def labels(snapshot: Snapshot, sources: Iterable[str], narrow: bool) -> dict[str, tuple[str, str]]:
-    """Source → (label, style), for the column of a log that has several."""
+def labels(
+    snapshot: Snapshot, sources: Iterable[str], narrow: bool, services: Mapping[str, str] | None = None
+) -> dict[str, tuple[str, str]]:
+    """Maps the ID of each task or container in a combined log to the (label, style) shown before its lines.
+
+    ``services`` maps those IDs to service IDs.
+    """
     out: dict[str, tuple[str, str]] = {}
     for number, source in enumerate(source for source in sources if source):
-        name, node = label(snapshot, source)
+        name, node = label(snapshot, source, services.get(source, "") if services else "")
         bold = " bold" if number // len(_COLOURS) % 2 else ""
         out[source] = (name if narrow or not node else f"{name} {node}", _COLOURS[number % len(_COLOURS)] + bold)
     return out
 
 
 def column(source_labels: dict[str, tuple[str, str]], max_width: int = 28) -> int:
-    """Width of the column of labels."""
+    """Returns the width in cells of the log column that names each line's task or container."""
     return min(max((width(name) for name, _ in source_labels.values()), default=0), max_width)

@@ -18,11 +18,13 @@ _RANKS = {head: float(rank) for rank, head in enumerate(STYLES)}
 
 @dataclass(frozen=True, slots=True)
 class Search:
-    """A compiled search. ``problem`` explains why part of it is matched literally."""
+    """A compiled log search. ``problem`` is set if part of it is invalid and is therefore matched as plain text."""
 
     text: str = ""
     typing: bool = False
-    """True if the search is provisional and may match fewer lines once submitted."""
+    """True if the user is still typing the search. Field values then match as prefixes, so fewer lines may match once
+    it is submitted.
+    """
     pattern: re.Pattern[str] | None = None
     """The pattern to highlight in matching lines."""
     problem: str = ""
@@ -39,9 +41,10 @@ class Search:
 
 
 def search(text: str, *, typing: bool = False) -> Search:
-    """Compiles a search. Terms like ``status>499`` test fields; the rest is a smart-case regular expression.
+    """Compiles a log search. Terms like ``status>499`` test fields of structured lines.
 
-    While ``typing``, field values match as prefixes.
+    The rest is a regular expression, which is case-sensitive only if it contains a capital letter. While ``typing``,
+    field values match as prefixes.
     """
     if not text:
         return Search()
@@ -71,17 +74,20 @@ def _expression(text: str) -> tuple[re.Pattern[str], str]:
     try:
         return re.compile(text, flags), ""
     except re.error as error:
-        return re.compile(re.escape(text), flags), f"taken literally: {error}"
+        return re.compile(re.escape(text), flags), f"matched literally: {error}"
 
 
 def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[str], bool], str]:
-    """Builds the test for one field term; a line without the field is searched for the term's literal text."""
+    """Builds a predicate on log lines for one search term, such as ``status>499``. Returns (predicate, error).
+
+    A line that lacks the field is searched for the term's literal text.
+    """
     read, typed = reader(name), f"{name}{sign}{value}"
     rank = _rank if name.lower() in LEVELS else _number
     if sign not in ("=", "!="):
         bound = rank(value)
         if bound is None:
-            return lambda line: typed in line, f"{typed} is taken literally: {value} is no number"
+            return lambda line: typed in line, f"{typed} is matched literally: {value} is not a number"
 
         def compares(line: str) -> bool:
             actual = read(line)
@@ -106,7 +112,7 @@ def _field(name: str, sign: str, value: str, typing: bool) -> tuple[Callable[[st
 
 
 def _number(text: str) -> tuple[float, str] | None:
-    """A number with its unit: ``611ms``."""
+    """Parses a value such as ``611ms`` into its number and unit."""
     matched = _NUMBER.fullmatch(text.strip())
     return (float(matched[1]), matched[2]) if matched else None
 

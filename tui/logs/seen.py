@@ -16,27 +16,28 @@ def _line_hash(line: LogLine) -> int:
 
 
 class SeenLines:
-    """Identifies lines by source, stream, nanosecond timestamp and text, so none is lost if a clock is set back.
+    """Remembers the log lines already received.
 
-    Lines older than everything remembered count as seen.
+    Lines are identified by source, stream, nanosecond timestamp and text, so that none is lost if a clock is set back.
+    Lines older than the oldest remembered line are treated as already seen.
     """
 
     def __init__(self, remembered: int = REMEMBERED) -> None:
         self._remembered = remembered
         self._young: set[int] = set()
         self._old: set[int] = set()
-        """Hashes of lines: no text is kept."""
+        """Hashes of the older log lines, which are discarded when ``_young``, the set of recent hashes, fills up."""
         self._turned: dict[str, float] = {}
-        """The value of ``newest`` at the last generation swap."""
+        """For each task or container, the time of its newest log line when the hash sets were last rotated."""
         self._forgotten: dict[str, float] = {}
-        """Up to when lines are no longer remembered, by source."""
+        """For each source, the time up to which line hashes have been evicted."""
         self.newest: dict[str, float] = {}
         """The time of the newest line, by source."""
         self.first: dict[str, float] = {}
         """The time of the first line received, by source."""
 
     def new(self, lines: Iterable[LogLine]) -> tuple[LogLine, ...]:
-        """Returns the lines that have not been seen before."""
+        """Returns the lines that have not been seen before, and remembers them."""
         unseen = []
         for line in lines:
             time, source = line.time, line.source

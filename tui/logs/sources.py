@@ -11,7 +11,7 @@ from tui.details.container import container_name
 
 
 def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
-    """Expands objects to their logs: a stack to its services, a Compose project to its containers."""
+    """Returns the keys whose logs to read: a stack expands to its services, a Compose project to its containers."""
 
     def each() -> Iterator[Key]:
         for key in keys:
@@ -28,7 +28,7 @@ def log_keys(snapshot: Snapshot, keys: Iterable[Key]) -> tuple[Key, ...]:
 
 
 def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
-    """The services (by ID) whose tasks write to the logs of some objects."""
+    """Returns the IDs of the services whose tasks write to the logs of ``keys``."""
     logs = log_keys(snapshot, keys)
     tasks = (snapshot.tasks.get(key.id) for key in logs)
     return frozenset(
@@ -37,7 +37,7 @@ def services_of(snapshot: Snapshot, keys: Iterable[Key]) -> frozenset[str]:
 
 
 def replica(snapshot: Snapshot, source: str) -> str:
-    """Returns a task's slot name, such as ``shop_api.3``, or a container's name with its node."""
+    """Returns the display name for a task or container ID, such as ``shop_api.3`` or ``db on worker-1``."""
     task, container = snapshot.tasks.get(source), snapshot.containers.get(source)
     if task is not None:
         return relations(snapshot).task_name(task)
@@ -47,9 +47,9 @@ def replica(snapshot: Snapshot, source: str) -> str:
 
 
 def replicas(snapshot: Snapshot, logs: Iterable[Key], seen: Iterable[str]) -> dict[str, str]:
-    """Maps the sorted names of the replicas writing to these logs to their newest task or container ID.
+    """Maps the name of each replica that writes to ``logs`` to its newest task or container ID, sorted by name.
 
-    ``seen`` lists the sources that have already written.
+    ``seen`` holds the IDs of the tasks and containers that have already written lines.
     """
     sources = {source for source in seen if source}
     for key in logs:

@@ -12,7 +12,7 @@ from backends.state.drivers import readable
 
 
 class Unreadable(NamedTuple):
-    """The reason and the fix, each short enough for one line."""
+    """Why a log cannot be read and how to fix that, as one line each."""
 
     why: str
     fix: str
@@ -28,7 +28,10 @@ _DRIVER_PATHS: Mapping[Kind, tuple[tuple[str, ...], str, str]] = {
 
 
 async def unreadable(cluster: Cluster, key: Key) -> Unreadable | None:
-    """Inspects the log driver of ``key``; ``None`` if its log is readable or that cannot be determined."""
+    """Returns why the log driver of a service, task or container prevents reading its log.
+
+    Returns ``None`` if the log is readable or that cannot be determined.
+    """
     try:
         document = await cluster.inspect(key)
     except BackendError:
@@ -37,7 +40,7 @@ async def unreadable(cluster: Cluster, key: Key) -> Unreadable | None:
 
 
 def check_log_driver(document: Json, key: Key, snapshot: Snapshot) -> Unreadable | None:
-    """Like ``unreadable``, given the object's inspect JSON."""
+    """Returns why an object's log driver prevents reading its log, or ``None``. ``document`` is its inspect JSON."""
     path, name, options = _DRIVER_PATHS[key.kind]
     config = _lookup(document, path)
     driver, chosen = "", {}
@@ -49,13 +52,11 @@ def check_log_driver(document: Json, key: Key, snapshot: Snapshot) -> Unreadable
         versions = list(_versions(key, snapshot)) or [""]
         if any(readable(driver, chosen, version) for version in versions):
             return None
-        return Unreadable(
-            f"its log driver {driver} keeps nothing that can be read", _suggest_fix(document, key, snapshot)
-        )
+        return Unreadable(f"its log driver {driver} does not support reading", _suggest_fix(document, key, snapshot))
     for node_id in _nodes(key, snapshot):
         engine = snapshot.engine if node_id == snapshot.node_id else snapshot.engines.get(node_id)
         if engine is not None and not readable(engine.logging_driver, None, engine.version):
-            why = f"{engine.name} keeps no logs: its log driver is {engine.logging_driver}"
+            why = f"{engine.name} stores no logs: its log driver is {engine.logging_driver}"
             return Unreadable(why, _suggest_fix(document, key, snapshot))
     return None
 
@@ -65,7 +66,7 @@ def _suggest_fix(document: Json, key: Key, snapshot: Snapshot) -> str:
     service = snapshot.services.get(str(_lookup(document, owners[key.kind])) if key.kind in owners else key.id)
     if service is not None:
         return f"to read it: docker service update --log-driver json-file {service.name}"
-    return "to read it: a new container with --log-driver json-file"
+    return "to read it: recreate the container with --log-driver json-file"
 
 
 def _lookup(value: Json, path: tuple[str, ...]) -> Json:

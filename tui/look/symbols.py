@@ -74,9 +74,9 @@ ASCII: Final[Mapping[str, str]] = {**_OTHER, **dict(SYMBOLS.values())}
 
 
 def sym(name: str, ascii: bool = False) -> str:
-    """Returns a symbol by name; raises ``KeyError`` for an unknown name.
+    """Returns a symbol by name, such as ``✓`` for ``check``; raises ``KeyError`` for an unknown name.
 
-    Painters convert symbols to ASCII themselves, so pass ``ascii`` only if the layout depends on it.
+    In ASCII mode, symbols are converted when they are drawn, so pass ``ascii`` only if the layout depends on it.
     """
     return SYMBOLS[name][ascii]
 
@@ -106,7 +106,7 @@ _UNKNOWN: Final = ("unknown", "muted")
 
 
 def state_of(word: str) -> tuple[str, str]:
-    """Returns the symbol and colour token of a state; unlisted states are shown as unknown."""
+    """Returns the symbol and theme colour name for a state: ``("●", "ok")`` for ``running``, ``?`` if it is unknown."""
     name, token = STATES.get(word, _UNKNOWN)
     return SYMBOLS[name][0], token
 
@@ -123,15 +123,15 @@ def state(name: str, label: str = "", token: str = "") -> Line:
 
 
 def health_state(name: str, label: str = "") -> Line:
-    """Like ``state``, for an evaluated health: ``unknown`` is shown as a warning."""
+    """Renders a health state as a symbol and text, such as ``● healthy``. ``unknown`` is coloured as a warning."""
     return state(name, label, "warn" if name == "unknown" else "")
 
 
 def gauge(used: float, total: float, cells: int, tone: str = "") -> Line:
-    """Draws a bar: ``━`` for the used part (``muted`` unless ``tone`` is given), ``─`` for the rest.
+    """Draws a usage bar: ``━`` for the used part (``muted`` unless ``tone`` is given) and ``─`` for the rest.
 
-    Any usage fills at least one cell, and any free capacity leaves one. Always show the numbers ("27 of 29") next to
-    it.
+    Non-zero usage fills at least one cell, and non-zero free capacity leaves at least one empty. Callers should show
+    the numbers ("27 of 29") next to the bar.
     """
     if cells <= 0:
         return ()

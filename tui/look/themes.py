@@ -35,7 +35,10 @@ STATE_VARIABLES = {
 
 
 def css_color(choice: ColorMode, token: str) -> str:
-    """Returns a token's colour in Textual CSS syntax: ``#5cb8f5``, or ``ansi_cyan`` with 16 colours or fewer."""
+    """Returns a named theme colour, such as ``accent``, in Textual CSS syntax.
+
+    The result is like ``#5cb8f5``, or ``ansi_cyan`` on a terminal with 16 colours or fewer.
+    """
     color = palette(choice).color(token)
     if choice.ansi:
         return "ansi_default" if color.is_default or color.number is None else f"ansi_{_NAMES16[color.number]}"
@@ -44,7 +47,7 @@ def css_color(choice: ColorMode, token: str) -> str:
 
 
 def variables(choice: ColorMode) -> dict[str, str]:
-    """Style sheet variables: ``$d-<token>`` for every token, and states by name (``$task-running``)."""
+    """Returns the theme's Textual CSS variables: ``$d-<name>`` for each colour, and aliases like ``$task-running``."""
     return {f"d-{token}": css_color(choice, token) for token in sorted(TOKENS)} | {
         name: css_color(choice, token) for name, token in STATE_VARIABLES.items()
     }

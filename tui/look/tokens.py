@@ -1,4 +1,4 @@
-"""Detects terminal capabilities and resolves style tokens to Rich styles."""
+"""Detects terminal capabilities, and converts style names ("tokens", such as ``err`` or ``muted``) to Rich styles."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Depth(StrEnum):
 
 
 class ColorMode(Struct, frozen=True):
-    """Colour depth and background, as detected or chosen by the user."""
+    """The terminal's colour depth and whether its background is dark, as detected or chosen by the user."""
 
     depth: Depth = Depth.TRUE
     dark: bool = True
@@ -37,7 +37,7 @@ class ColorMode(Struct, frozen=True):
 
     @property
     def ansi(self) -> bool:
-        """True if Textual must pass the terminal's own colours through; for ``App(ansi_color=…)``."""
+        """Whether Textual must use the terminal's ANSI palette; the value for ``App(ansi_color=…)``."""
         return self.depth in (Depth.C16, Depth.MONO)
 
 
@@ -49,8 +49,8 @@ _DEPTHS = {"truecolor": Depth.TRUE, "24bit": Depth.TRUE, "256": Depth.C256, "16"
 def detect(environ: Mapping[str, str], theme: str = "auto", color: str = "auto") -> ColorMode:
     """Detects colour depth and background.
 
-    ``theme`` is ``auto dark light`` and ``color`` is ``auto truecolor 256 16 none``; other values raise ``ValueError``.
-    An explicit option overrides ``NO_COLOR``, which overrides terminal detection.
+    ``theme`` is ``auto``, ``dark`` or ``light``. ``color`` is ``auto``, ``truecolor``, ``256``, ``16`` or ``none``.
+    Other values raise ``ValueError``. An explicit option overrides ``NO_COLOR``, which overrides terminal detection.
     """
     if theme not in ("auto", "dark", "light"):
         raise ValueError(f"theme must be auto, dark or light, not {theme}")
@@ -72,16 +72,18 @@ def _depth(environ: Mapping[str, str]) -> Depth:
 
 
 def _dark(environ: Mapping[str, str]) -> bool:
-    """Reads the background from the last field of ``COLORFGBG`` (rxvt, Konsole): 7 and above, except 8, are light."""
+    """Returns whether the background is dark, based on the last field of ``COLORFGBG`` (rxvt, Konsole). Colour 7 and
+    colours above 8 are light.
+    """
     background = environ.get("COLORFGBG", "").rpartition(";")[2]
     return not (background.isdigit() and int(background) >= 7 and int(background) != 8)
 
 
 def wants_ascii(environ: Mapping[str, str], option: str = "auto") -> bool:
-    """Decides whether to draw in ASCII only; ``option`` is ``auto yes no``.
+    """Returns whether to draw in ASCII only. ``option`` is ``auto``, ``yes`` or ``no``.
 
-    ASCII is needed for non-UTF-8 locales and terminals that lack the symbols. The ``C`` locale, common over SSH, is no
-    evidence either way.
+    ASCII is needed for non-UTF-8 locales and terminals that lack the symbols. The ``C`` locale, common over SSH, is
+    ignored because it says nothing about the terminal.
     """
     if option != "auto":
         return option == "yes"
@@ -93,7 +95,7 @@ def wants_ascii(environ: Mapping[str, str], option: str = "auto") -> bool:
 
 
 def prepare(choice: ColorMode, environ: MutableMapping[str, str]) -> None:
-    """Configures Textual through ``environ``.
+    """Sets the environment variables that control Textual's colour depth and frame rate.
 
     Call it with ``os.environ`` before importing Textual, which reads ``TEXTUAL_…`` on import and ``NO_COLOR`` when an
     app is created.
@@ -120,14 +122,17 @@ _CURSOR: Final = ("sel", "selx")
 
 
 class Palette:
-    """Resolves tokens for one :class:`ColorMode`; see :mod:`tui.text.span` for the style syntax."""
+    """Converts style names, such as ``err bold``, to Rich colours and styles for one :class:`ColorMode`.
+
+    See :mod:`tui.text.span` for the style syntax.
+    """
 
     def __init__(self, choice: ColorMode) -> None:
         self.choice = choice
         self._styles: dict[str, Style] = {}
 
     def color(self, token: str) -> Color:
-        """Returns a token's colour, or the terminal's default if it has none."""
+        """Returns the colour for a theme colour name such as ``accent``, or the terminal's default if it has none."""
         if token not in TOKENS:
             raise KeyError(token)
         side = 0 if self.choice.dark else 1
@@ -154,7 +159,7 @@ class Palette:
         return resolved
 
     def escaped(self, spans: Iterable[Span]) -> str:
-        """Renders sanitized spans with ANSI escape codes, as Textual would."""
+        """Renders (text, style) spans as a string with ANSI escape codes. The text must already be sanitized."""
         system = _SYSTEMS.get(self.choice.depth, ColorSystem.STANDARD)
         return "".join([self.resolve(style).render(text, color_system=system) for text, style in spans])
 
@@ -189,7 +194,7 @@ class Palette:
         return Style.parse(" ".join(sorted(attributes))) + Style(color=foreground, bgcolor=background)
 
     def _over(self, fore: str, back: str) -> Color:
-        """Returns the text colour on a badge: white in both themes, since the light theme's ``strong`` is dark."""
+        """Returns the text colour for a PRODUCTION or STAGING badge, which is the same in the dark and light themes."""
         if fore not in ("text", "strong", "onaccent"):
             return self.color(fore)
         match self.choice.depth:
@@ -203,5 +208,4 @@ class Palette:
 
 @lru_cache(maxsize=16)
 def palette(choice: ColorMode) -> Palette:
-    """Returns the cached palette for a colour mode."""
     return Palette(choice)

@@ -1,4 +1,7 @@
-"""Evaluates a session's alarms on every page, even during a shell or editor, and notifies once per alarm."""
+"""Evaluates a session's alarms and notifies once per alarm.
+
+Runs on every page, even while a shell or editor is open.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from pathlib import Path
 
 from backends import folders
 from backends.model import Changes, Key, Kind, LinkState
-from backends.state.alarms import CHANNELS, Alarm, Alarms, follow
+from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
 from backends.state.wording import listing
 from tui.actions.objects import get
 from tui.config_nodes import mute_alarm
@@ -35,7 +38,7 @@ _MAX_LISTED = 4
 
 
 class AlarmWatcher:
-    """Watches the alarms of one session on the main screen."""
+    """Evaluates the user's alarm rules as the cluster changes, and sends a notification when an alarm fires."""
 
     def __init__(self, screen: ScreenUi) -> None:
         self._screen, self._session = screen, screen.session
@@ -45,9 +48,11 @@ class AlarmWatcher:
         self._seen = self._session.cluster.events.total
         self._unread: tuple[Alarm, ...] = ()
         self._more = 0
-        """Number of further unread alarms. They are only counted, since the screen may be unattended for days."""
+        """Number of unread alarms dropped from ``_unread``, which is capped because the screen may be unattended for
+        days.
+        """
         self._message = ""
-        """The on-screen message about ``_unread``."""
+        """The toast text that lists the alarms in ``_unread``."""
         self._command_slots = asyncio.Semaphore(MAX_COMMANDS)
         self._next: asyncio.TimerHandle | None = None
         self._interval = CHECK_INTERVAL
@@ -55,7 +60,6 @@ class AlarmWatcher:
         self.check()
 
     def close(self) -> None:
-        """Stops watching."""
         self._unsubscribe()
         if self._next is not None:
             self._next.cancel()
@@ -75,14 +79,14 @@ class AlarmWatcher:
         self._next = loop.call_later(seconds, self.check)
 
     def check(self) -> None:
-        """Evaluates the rules against what has changed, and notifies of alarms that fire."""
+        """Evaluates the alarm rules against the latest changes, and sends notifications for alarms that fire."""
         self._next = None
         cluster, now = self._session.cluster, self._session.clock()
         if cluster.snapshot.link.state is not LinkState.LIVE:
             return  # the events stay queued
         events, self._seen = cluster.events.after(self._seen), cluster.events.total
         self._interval = FLOOD_CHECK_INTERVAL if len(events) > FLOOD_EVENTS else CHECK_INTERVAL
-        self.state = follow(self.state, cluster.snapshot, events, now)
+        self.state = advance(self.state, cluster.snapshot, events, now)
         if self.state.fired:
             from tui.tables.alarms import ALARMS
 
@@ -96,7 +100,10 @@ class AlarmWatcher:
     # Notifications
 
     def notify(self, fired: Sequence[Alarm]) -> None:
-        """Notifies through the channels of each alarm's rule. A test alarm has no rule and uses all channels in use."""
+        """Announces each alarm as its rule specifies: by bell, toast, terminal notification or the user's command.
+
+        A test alarm has no rule and uses every method that any rule uses.
+        """
         channels = {rule.id: rule.channels for rule in self.state.rules}
         channels[""] = sum(channels.values(), ())
         bell, message, terminal, command = (
@@ -112,7 +119,7 @@ class AlarmWatcher:
             self._screen.start_task(self._run(alarm), "the alarm command")
 
     def _show(self, alarms: Sequence[Alarm]) -> None:
-        """Shows a message until the next key press. Unread alarms stay in it."""
+        """Shows alarms in a toast until the next key press, together with earlier alarms that are still unread."""
         toast, key = self._screen.toast, self._screen.keymap.key("alarm.go")
         unread = bool(self._message) and self._message in toast.text
         others = toast.text.replace(self._message, "").strip("\n") if unread else toast.text
@@ -123,15 +130,15 @@ class AlarmWatcher:
             *sorted(combined[_MAX_LISTED:], key=lambda one: one.severity != "err")[:1],
         )
         self._more = (self._more if unread else 0) + len(combined) - len(self._unread)
-        action = "goes there" if len(self._unread) == 1 else "shows them"
+        action = "go to it" if len(self._unread) == 1 else "show all"
         self._message = _format_alarms(self._unread, self._more) + (f"   {key} {action}" if key else "   :alarms")
         bad = bool(others) or any(one.severity == "err" for one in self._unread)
         toast.show_message("\n".join(filter(None, (others, self._message))), "err" if bad else "warn")
 
     async def _run(self, alarm: Alarm) -> None:
-        """Runs the user's alarm command without a shell.
+        """Runs the user's alarm command without a shell, passing the alarm as JSON on stdin.
 
-        Text from the swarm goes to stdin, never into the arguments.
+        Text from the swarm never goes into the command's arguments.
         """
         program, *args = self._command
         payload = {
@@ -175,12 +182,16 @@ class AlarmWatcher:
                     failure += f": {stderr_line}" if failure and stderr_line else ""
         self.state = replace(self.state, failures={**self.state.failures, alarm.id: failure})
         if failure:
-            self._screen.toast.add(f"The alarm command {os.path.basename(program)}: {failure}")
+            self._screen.toast.add(f"Alarm command {os.path.basename(program)} failed: {failure}")
 
     # Keys
 
     def go(self) -> None:
-        """Opens the object named in the message that this key dismissed, or else the alarm list."""
+        """Handles the ``!`` key: opens the alarm list.
+
+        If the key was pressed on a notification about a single alarm, opens the affected service, node or other object
+        instead.
+        """
         read = bool(self._message) and self._message in self._screen.toast.dismissed_text
         key = self._unread[0].key if read and len(self._unread) == 1 else None
         exists = key is not None and key.kind is not Kind.SWARM and get(self._screen.cluster.snapshot, key) is not None
@@ -189,12 +200,17 @@ class AlarmWatcher:
         )
 
     def send_test(self) -> None:
-        """Sends a test alarm."""
         key, now = Key(Kind.SWARM, ""), self._session.clock()
-        self.notify([Alarm(rule="", about="", key=key, name="test", severity="warn", why="this is a trial", since=now)])
+        self.notify(
+            [
+                Alarm(
+                    rule="", subject_id="", key=key, name="test", severity="warn", why="this is a test alarm", since=now
+                )
+            ]
+        )
 
     def silence(self, alarm: Alarm) -> None:
-        """Permanently silences a rule for one name by writing it to the configuration."""
+        """Stops this alarm from firing again for the same object, and saves that choice in the configuration file."""
         alarm_rule = self.state.rule_of(alarm)
         rules = [
             replace(alarm_rule, off=(*alarm_rule.off, alarm.name)) if rule is alarm_rule else rule

@@ -32,18 +32,18 @@ _SHOWN = 3
 
 @dataclass(slots=True, eq=False)
 class Copy:
-    """A running or finished copy."""
+    """A running or finished file copy."""
 
     label: str
-    """``~/logo.svg → web.1:/srv``."""
+    """A label such as ``~/logo.svg → web.1:/srv``."""
     started: float
     progress: CopyProgress = field(default_factory=CopyProgress)
     task: asyncio.Task[None] | None = None
     outcome: str = ""
-    """Result text; empty while it is running."""
+    """Result message; empty while the copy is running."""
     good: bool = False
     destination: str = ""
-    """Path in the container, once it has been copied there."""
+    """Destination path in the container, set once the file has been copied there."""
     cancelled: bool = False
 
     def row(self, now: float, cells: int) -> Line:
@@ -68,7 +68,7 @@ class Copy:
 
 
 class Copies:
-    """All copies of one session, the newest last."""
+    """Runs and tracks a session's background file copies to and from containers."""
 
     def __init__(self, screen: ScreenUi) -> None:
         self._screen, self._cluster = screen, screen.cluster
@@ -79,7 +79,7 @@ class Copies:
         return [copy for copy in self.all if not copy.outcome]
 
     def start(self, key: Key, copied: CopyLine) -> Copy:
-        """Starts a copy in the background and reports its result."""
+        """Starts a file copy to or from a container in the background. A message is shown when it ends."""
         remote = f"{copied.name}:{copied.path}"
         label = f"{copied.local} → {remote}" if copied.into else f"{remote} → {copied.local}"
         copy = Copy(label, self._screen.session.clock())
@@ -88,7 +88,7 @@ class Copies:
         return copy
 
     def cancel(self) -> bool:
-        """Cancels the newest running copy. Returns ``False`` if there is none."""
+        """Cancels the most recently started file copy that is still running. Returns ``False`` if there is none."""
         copy = next(iter(reversed(self.running)), None)
         if copy is None or copy.task is None:
             return False
@@ -96,7 +96,7 @@ class Copies:
         return True
 
     async def close(self) -> None:
-        """Cancels all copies and waits for their cleanup."""
+        """Cancels all running file copies and waits for their cleanup."""
         tasks = [copy.task for copy in self.running if copy.task is not None]
         for task in tasks:
             task.cancel()
@@ -119,7 +119,7 @@ class Copies:
                 )
         except asyncio.CancelledError as cancelled:
             copy.outcome, copy.cancelled = (
-                f"ended. {cancelled}" if str(cancelled) else "ended; nothing of it is left",
+                f"cancelled. {cancelled}" if str(cancelled) else "cancelled; no partial data remains",
                 True,
             )
             if str(cancelled):
@@ -134,17 +134,17 @@ class Copies:
             self._screen.show_message(f"{copy.label}: {error}" + (f" {hint}" if hint else ""), bad=True)
         else:
             skipped = copy.progress.skipped
-            copy.outcome = size(copy.progress.done) + (f", {len(skipped)} left out: {skipped[0]}" if skipped else "")
+            copy.outcome = size(copy.progress.done) + (f", {len(skipped)} skipped: {skipped[0]}" if skipped else "")
             copy.good = True
-            remarks = (*((f"Left out: {listing(skipped)}.",) if skipped else ()), copy.progress.warning)
+            remarks = (*((f"Skipped: {listing(skipped)}.",) if skipped else ()), copy.progress.warning)
             if remark := " ".join(remarks).strip():
                 self._screen.toast.add(f"copied {copy.label}. {remark}", "warn")
             else:
                 self._screen.show_message(f"copied {copy.label}")
 
     def rows(self, now: float, cells: int) -> tuple[Line, ...]:
-        """Returns rows for the running copies and the most recently finished ones."""
+        """Renders one status row for each running file copy and for the most recently finished ones."""
         shown = [copy for copy in self.all if not copy.outcome or copy in self.all[-_SHOWN:]]
         rows = tuple(copy.row(now, cells) for copy in shown)
-        ends = ((f"{self._screen.keymap.key('files.end')} ends the newest copy", "faint"),)
+        ends = ((f"{self._screen.keymap.key('files.end')} cancels the newest copy", "faint"),)
         return (*rows, ends) if self.running else rows

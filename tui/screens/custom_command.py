@@ -1,4 +1,4 @@
-"""Runs a custom command from the configuration. It has the terminal until it exits and enter is pressed."""
+"""Runs a custom command from the configuration. The app resumes after the command exits and the user presses enter."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ if TYPE_CHECKING:
 
 #: Shell script that runs its arguments and then waits, so that their output can be read.
 RUN_AND_WAIT = (
-    '"$@"; code=$?; printf "\\n%s ended with exit %s; enter goes back. " "$1" "$code"; read -r _; exit "$code"'
+    '"$@"; code=$?; printf "\\n%s exited with code %s; press enter to return. " "$1" "$code"; read -r _; exit "$code"'
 )
 
 
 async def run_custom_command(screen: ScreenUi, key: Key, name: str) -> None:
-    """Runs a custom command for a row, with a confirmation if it is configured to ask."""
+    """Runs the custom command ``name`` on an object, after confirmation if the command's configuration requires it."""
     action = screen.keymap.by_id(f"own.{name}")
     command = action.run if action is not None else None
     if not isinstance(command, CustomCommand):
         return
     args = command.argv(screen.cluster.snapshot, key)
     title = command.title or name
-    if command.ask and not await YesNo.ask(screen, f"{title}?", (quoting.join(args),), "runs it"):
+    if command.ask and not await YesNo.ask(screen, f"{title}?", (quoting.join(args),), "run"):
         screen.hint("cancelled, nothing was run")
         return
     try:
@@ -35,4 +35,4 @@ async def run_custom_command(screen: ScreenUi, key: Key, name: str) -> None:
     except EditorError as error:
         screen.show_message(str(error), bad=True)
         return
-    screen.show_message(f"{title} ended with exit {code}." if code else f"{title} is done.", bad=bool(code))
+    screen.show_message(f"{title} exited with code {code}." if code else f"{title} finished.", bad=bool(code))

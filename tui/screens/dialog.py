@@ -27,9 +27,9 @@ FULL_SCREEN_BELOW = 120
 
 
 def answer_key(screen: ScreenUi, key: str, confirm_label: str, answer: Callable[[bool], None]) -> None:
-    """Handles a key that a dialog does not use itself: ``y`` confirms, ``n`` declines, others show a hint.
+    """Handles a key in a yes/no dialog or prompt: ``y`` confirms, ``n`` declines, and other keys show a hint.
 
-    ``confirm_label`` describes ``y``; it is empty if there is nothing to confirm.
+    ``confirm_label`` says what ``y`` does. If it is empty, the dialog can only be closed, and ``y`` shows the hint too.
     """
     guard = screen.input_guard
     if key == "y" and confirm_label:
@@ -41,7 +41,7 @@ def answer_key(screen: ScreenUi, key: str, confirm_label: str, answer: Callable[
         answer(False)
     else:
         screen.hint(
-            f"y {confirm_label}, n or esc cancels" if confirm_label else "nothing to confirm here; n or esc closes"
+            f"y: {confirm_label}; n or esc: cancel" if confirm_label else "nothing to confirm here; n or esc closes"
         )
         # The user is typing for something else, and a "y" may follow.
         guard.interrupt()
@@ -55,13 +55,14 @@ class Button(Struct, frozen=True):
 
 
 class Dialog:
-    """Content and key handling of a dialog. ``at`` is the index of the focused field or button.
+    """Base class for a dialog's content and key handling. ``at`` is the index of the focused field or button.
 
-    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` work the same in every dialog; ``press`` may only take them as text.
+    ``y``, ``n``, ``esc``, ``tab`` and ``enter`` work the same in every dialog. A subclass's ``press`` method may
+    consume these keys only as text input.
     """
 
     docked = True
-    """Whether it covers the detail pane, leaving the list usable, instead of being centred."""
+    """Whether the dialog covers the detail pane and leaves the list usable. Otherwise it is centred."""
     tone = "accent"
     """Border colour."""
     fields = 0
@@ -69,27 +70,29 @@ class Dialog:
     width = WIDTH
     """Maximum width in cells when centred."""
     cursor = -1
-    """Body row to keep visible; -1 for none."""
+    """Index of the body row to keep scrolled into view; -1 for none."""
     confirm_act = "go"
-    """``act`` of the button that ``y`` presses. While that button is disabled, its ``act`` is ``closed``."""
-    confirm_label = "does it"
-    """Key hint for ``y``."""
+    """Action ID of the confirm button, which the ``y`` key presses. A disabled confirm button has the ID ``"closed"``
+    instead.
+    """
+    confirm_label = "confirm"
+    """Label shown for the ``y`` key in the dialog's key hints."""
 
     def __init__(self) -> None:
         self.at = 0
 
     @property
     def typing(self) -> bool:
-        """Whether letters go into a field."""
+        """Whether letter keys are text input for a field."""
         return self.at < self.fields
 
     @property
     def yes(self) -> str:
-        """The ``act`` that ``y`` triggers; empty if there is nothing to confirm."""
+        """The ``act`` of the button that the ``y`` key presses; empty if there is nothing to confirm."""
         return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
 
     def all_keys(self) -> Sequence[tuple[str, str]]:
-        """Returns the key hints, starting with ``y`` if it confirms."""
+        """Returns all key hints, starting with the hint for ``y`` if there is something to confirm."""
         return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
 
     def title(self) -> str:
@@ -101,7 +104,7 @@ class Dialog:
         return ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the body rows for a width. Called on every key and frame."""
+        """Renders the dialog's content, ``cells`` wide. Called after every key press and cluster update."""
         raise NotImplementedError
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
@@ -109,7 +112,7 @@ class Dialog:
         return ()
 
     def buttons(self) -> Sequence[Button]:
-        """Returns the buttons, the safe one first."""
+        """Returns the buttons, with the non-destructive one first."""
         return ()
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -120,22 +123,25 @@ class Dialog:
         """Handles a button press; ``esc`` arrives as ``cancel``."""
 
     def intercept_key(self, key: str, character: str | None) -> bool:
-        """Handles a key before the common dialog keys; an open suggestion list needs ``tab`` and ``esc``."""
+        """Handles a key before the standard dialog keys, and returns whether it was consumed.
+
+        This lets an open suggestion list use ``tab`` and ``esc``.
+        """
         return False
 
     def press(self, key: str, character: str | None) -> bool:
-        """Handles a key other than the common dialog keys. Returns ``False`` if it is unused."""
+        """Handles a key other than the standard dialog keys. Returns whether it was consumed."""
         return False
 
     def act(self, name: str) -> bool:
-        """Runs an action of ``tui.actions.keys.modes`` by ID. Returns ``False`` if it does not apply."""
+        """Runs the dialog's handler for an action ID, such as ``conflict.theirs``. Returns ``False`` if it has none."""
         return False
 
     def paste(self, text: str) -> None:
         """Handles pasted text."""
 
     def is_relevant(self, ctx: RenderContext) -> bool:
-        """Returns whether the dialog still applies. If not, as for a withdrawn question, it is closed."""
+        """Returns whether the dialog should stay open; ``False`` if, for example, its node has been removed."""
         return True
 
 
@@ -150,7 +156,7 @@ class DialogWidget(Widget):
         super().__init__(id=id)
         self.content: Dialog | None = None
         self.active = False
-        """Whether it receives the keys."""
+        """Whether the dialog has the keyboard focus."""
         self._rows: list[Line] = []
         self._tail: list[Line] = []
         self._top = 0
@@ -158,7 +164,7 @@ class DialogWidget(Widget):
 
     @property
     def has_keys(self) -> bool:
-        """Whether a dialog is open and receives the keys."""
+        """Whether a dialog is open and has the keyboard focus."""
         return self.content is not None and self.active
 
     @cached_property
@@ -181,13 +187,13 @@ class DialogWidget(Widget):
             self._screen.chrome.footer()
 
     def leave(self) -> None:
-        """Cancels and closes the dialog."""
+        """Closes the dialog as if the user had pressed its Cancel button."""
         if self.content is not None:
             self.content.on_button("cancel")
         self.close()
 
     def activate(self, on: bool) -> None:
-        """Focuses or unfocuses the dialog."""
+        """Gives the keyboard focus to the dialog if ``on`` is true, otherwise to the page behind it."""
         self.active = on
         self.redraw()
         self._screen.chrome.footer()
@@ -234,7 +240,6 @@ class DialogWidget(Widget):
             self.redraw()
 
     def _choose(self, content: Dialog) -> None:
-        """Presses the focused button."""
         if self.content is content and content.at >= content.fields:
             content.on_button(content.buttons()[content.at - content.fields].act)
             self.redraw()
@@ -275,7 +280,7 @@ class DialogWidget(Widget):
         self.fit()
 
     def fit(self) -> None:
-        """Lays the dialog out for the screen size."""
+        """Renders the dialog's content, and sets its size and position for the current screen size."""
         content = self.content
         if content is None:
             return
@@ -329,7 +334,7 @@ class DialogWidget(Widget):
                 _edge("╭", "╮", ((content.title(), "strong bold"),), content.note(), width, tone), width, base
             )
         if y == height - 1:
-            hints = key_line(*content.all_keys()) if self.active else (("keys go to the list", "muted"),)
+            hints = key_line(*content.all_keys()) if self.active else (("list has focus", "muted"),)
             return painter.strip(_edge("╰", "╯", hints, "", width, tone), width, base)
         row: Line = ()
         inner, tail = y - 1, height - 2 - len(self._tail)
@@ -348,7 +353,7 @@ class DialogWidget(Widget):
             bar.show([BarItem(hint)], base="on_surf")
         elif content is not None:
             row = line(" ", key_line(*content.all_keys()))
-            bar.show([BarItem(row)], [BarItem((("  keys go to the box ", "muted"),), drop=1)], base="on_surf")
+            bar.show([BarItem(row)], [BarItem((("  dialog has focus ", "muted"),), drop=1)], base="on_surf")
 
     def on_click(self, event: events.Click) -> None:
         """Presses the clicked button, or else focuses the dialog."""

@@ -1,4 +1,4 @@
-"""Inline input of a filter or search in the page's title rule."""
+"""The text input for filtering a list or searching a page, shown in the page's title line."""
 
 from __future__ import annotations
 
@@ -36,6 +36,10 @@ class FilterInput:
         """Whether a filter is being typed."""
         return self._edit is not None
 
+    @property
+    def text(self) -> str:
+        return self._edit.text if self._edit is not None else ""
+
     def start(self, text: str) -> None:
         """Opens an empty input; ``text`` is the current filter."""
         self._before, self._at = text, 0
@@ -44,7 +48,7 @@ class FilterInput:
         self._screen.chrome.footer()
 
     def reapply(self) -> None:
-        """Passes a newly opened page what was typed while it was being mounted."""
+        """Applies the filter being typed to the current page. Needed if the user typed while that page was mounting."""
         if self._edit is not None:
             self._set(self._edit)
 
@@ -88,8 +92,8 @@ class FilterInput:
     def paste(self, text: str) -> bool:
         """Handles pasted text. Returns ``False`` if the input is not active.
 
-        A trailing newline acts as ``enter``: that only affects the filter, and keys typed over a stalled link arrive as
-        such a paste.
+        A trailing newline acts as ``enter``, because keys typed over a stalled connection arrive together and look like
+        a paste. This is safe, since it only affects the filter.
         """
         if self._edit is None:
             return False
@@ -99,18 +103,18 @@ class FilterInput:
         return True
 
     def footer(self) -> Line:
-        """Returns the key hints of the input."""
+        """Returns the key hints shown in the footer while a filter or search is being typed."""
         searches = self._screen.page.searches
-        pairs = [("enter", "finds" if searches else "keeps it"), ("esc", "clears"), ("^u", "empties the line")]
+        pairs = [("enter", "find" if searches else "apply"), ("esc", "clear"), ("^u", "erase line")]
         if self._history and self._edit is not None and (self._at or not self._edit.text):
-            pairs.append(("up", "earlier ones"))
+            pairs.append(("up", "history"))
         if searches:
             key = self._screen.keymap.key
-            pairs.append((f"{key('page.next')} {key('page.previous')}".strip(), "then go from hit to hit"))
+            pairs.append((f"{key('page.next')} {key('page.previous')}".strip(), "next/previous match"))
         return line(" ", titles.keys(*pairs))
 
     def _enter(self) -> None:
-        """Submits the input. An empty search repeats the last one; an empty filter clears it."""
+        """Submits the input. Empty input repeats the previous search, or on a table removes the current filter."""
         repeat = self._screen.page.searches and self._edit is not None and not self._edit.text and self._before
         if repeat:
             self._edit = LineEdit.of(self._before)
@@ -119,7 +123,7 @@ class FilterInput:
             self._screen.page.act("next-match", ())
 
     def _browse_history(self, key: str) -> bool:
-        """Browses the history unless text was typed. Returns whether the key was consumed."""
+        """Recalls an older (``up``) or newer (``down``) filter, unless text was typed. Returns whether it did so."""
         if self._edit is None or not self._history or (self._edit.text and not self._at):
             return False
         at = min(max(self._at + (1 if key == "up" else -1), 0), len(self._history))

@@ -1,4 +1,4 @@
-"""Opens a forwarded port from the screen, and offers to swap ports that were given in the wrong order."""
+"""Starts a port forward from the UI, and offers to swap ports that were given in the wrong order."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tui.screens.yes_no import YesNo
 
 
 async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
-    """Handles the arguments of the ``forward`` call. Raises ``BackendError``."""
+    """Opens a port forward; offers to swap the ports if they seem reversed. Raises ``BackendError``."""
     screen.hint(f"checking port {port} of {name}")
     try:
         opened = await screen.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))
@@ -19,8 +19,8 @@ async def forward(screen: ScreenUi, kind: str, id: str, name: str, port: str, lo
             f"{error} In PORT:LOCAL the container's port comes first.",
             f"Forward local port {port} to port {local} of {name} instead?",
         )
-        if await YesNo.ask(screen, "Swap the ports?", messages, "swaps them"):
+        if await YesNo.ask(screen, "Swap the ports?", messages, "swap"):
             await forward(screen, kind, id, name, local, port, all_users)
         return
     shared = f", open to {opened.access}" if opened.users is None else ""
-    screen.show_message(f"{opened.listen_address} here → port {port} of {name}{shared}")
+    screen.show_message(f"local {opened.listen_address} → port {port} of {name}{shared}")

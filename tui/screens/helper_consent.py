@@ -12,6 +12,7 @@ from backends.inside.helper import CAPABILITIES, equivalent_command, sweep
 from backends.inside.probes import NodeAccess, PrivilegeMethod
 from backends.state.wording import listing, plural
 from tui.details.sheet import Sheet
+from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.look.symbols import sym
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import ScreenUi
@@ -25,12 +26,17 @@ _LABEL = 12
 _MAX_SKIPPED = 4
 
 
-async def prepare_node_access(main: ScreenUi, node_ids: Iterable[str], *, optional: bool = True) -> bool:
-    """Sets up access to the nodes' namespaces, asking once per run before starting helper containers.
+async def prepare_node_access(
+    main: ScreenUi, node_ids: Iterable[str], *, optional: bool = True, on_ask: Callable[[], object] = lambda: None
+) -> bool:
+    """Sets up access to the nodes' network namespaces, asking the user first if helper containers are needed.
 
-    Returns whether to continue; results for inaccessible nodes stay unknown. Pass ``optional=False`` if the operation
-    cannot work without helpers: the user is then asked even if they declined earlier.
+    The user is asked once per run. Returns whether the operation should continue; it then has no results for
+    inaccessible nodes. Pass ``optional=False`` if the operation cannot work without helpers: the user is then asked
+    even if they declined earlier. ``on_ask`` is called just before the user is asked.
     """
+    # The question belongs to the page that is open now, not to the one on which the key that opened it was pressed.
+    KEY_ORIGIN.set(KeyOrigin(main.input_guard.count, main.nav.location))
     cluster, nodes = main.cluster, tuple(node_ids)
     for node_id in nodes:
         main.prompts.expect_login(node_id)
@@ -44,21 +50,25 @@ async def prepare_node_access(main: ScreenUi, node_ids: Iterable[str], *, option
     if decided or main.readonly or not need_helper:
         return True
     await asyncio.gather(*(_sweep(cluster, node_id) for node_id in need_helper))
+    on_ask()
     return await main.prompts.confirmed(lambda answer: HelperConsentDialog(main, accesses, answer, optional=optional))
 
 
 async def _sweep(cluster: Cluster, node_id: str) -> None:
-    """Removes what a killed dnet-tui process left on a node."""
+    """Removes the resources that a killed dnet-tui process left on a node."""
     with contextlib.suppress(BackendError):
         await sweep(await cluster.engine_at(node_id))
 
 
 class HelperConsentDialog(Dialog):
-    """Explains what will run on which nodes. Continuing without helpers is the safe default."""
+    """Dialog that asks for permission to start helper containers, which have root-equivalent access to nodes.
+
+    It lists the nodes concerned. The default button does not start them.
+    """
 
     docked = False
     tone = "warn"
-    confirm_act, confirm_label = "start", "starts"
+    confirm_act, confirm_label = "start", "start"
 
     def __init__(
         self, screen: ScreenUi, accesses: Sequence[NodeAccess], answer: Callable[[bool], None], *, optional: bool
@@ -78,19 +88,19 @@ class HelperConsentDialog(Dialog):
         return f"Start helpers on {len(self._need_helper)} nodes?"
 
     def note(self) -> str:
-        return "nothing has been started yet"
+        return "not started yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         sheet = Sheet(ctx, cells, label=_LABEL)
         sheet.rows.append(BLANK)
-        probe = "What containers see is tested from inside their networks."
-        shell = "The shell runs in that network with the programs of the node, whose files it cannot change."
+        probe = "Connectivity is tested from inside the containers' network namespaces."
+        shell = "The shell runs in that network namespace with the node's programs, and cannot change the node's files."
         sheet.text(probe if self._optional else shell)
-        sheet.text(("One question for all nodes of this Swarm; not asked again until you quit.", "muted"))
+        sheet.text(("Applies to all nodes of this Swarm until you quit.", "muted"))
         sheet.gap()
         for method, label in (
             (None, "a helper container"),
-            (PrivilegeMethod.SUDO, "by sudo"),
+            (PrivilegeMethod.SUDO, "via sudo"),
             (PrivilegeMethod.ROOT, "as root"),
         ):
             group = [one for one in self._accesses if one.method is method and (method or one.needs_helper)]
@@ -101,22 +111,22 @@ class HelperConsentDialog(Dialog):
         for access in skipped[:_MAX_SKIPPED]:
             name = self._name(access)
             why = access.problem.partition(": ")[0]
-            sheet.fact("left out" if access is skipped[0] else "", name, "  ", (why, "muted"))
+            sheet.fact("skipped" if access is skipped[0] else "", name, "  ", (why, "muted"))
         if len(skipped) > _MAX_SKIPPED:
             sheet.fact("", (f"{len(skipped) - _MAX_SKIPPED} more", "muted"))
         sheet.gap()
-        root = f"This amounts to root on {'that node' if len(self._need_helper) == 1 else 'those nodes'}: "
+        root = f"This is equivalent to root on {'that node' if len(self._need_helper) == 1 else 'those nodes'}: "
         scope = "a helper sees every process and every network there."
-        tests = " It only looks and sends test packets." if self._optional else ""
+        tests = " It only reads state and sends test packets." if self._optional else ""
         sheet.text((f"{sym('look')} ", "warn"), (root, "warn bold"), scope, tests, hang=2)
         sheet.gap()
-        sheet.fact("image", "made on the node, which lends its programs; ", ("nothing is pulled", "strong bold"))
-        sheet.fact("may", f"{', '.join(CAPABILITIES)}; not privileged")
-        sheet.fact("ends", "with dnet-tui, also when that is killed; then it is removed")
-        sheet.fact("equals", cut_text(self._command, cells - _LABEL))
+        sheet.fact("image", "built on the node and uses the node's programs; ", ("nothing is pulled", "strong bold"))
+        sheet.fact("privileges", f"{', '.join(CAPABILITIES)}; runs without --privileged")
+        sheet.fact("lifetime", "removed when dnet-tui exits, even if it is killed")
+        sheet.fact("command", cut_text(self._command, cells - _LABEL))
         if self._optional:
             sheet.gap()
-            sheet.fact("without", "what only a helper would see stays ", ("unknown", "strong bold"))
+            sheet.fact("if skipped", "results that need a helper stay ", ("unknown", "strong bold"))
         return sheet.lines
 
     def _name(self, access: NodeAccess) -> str:
@@ -124,10 +134,10 @@ class HelperConsentDialog(Dialog):
 
     def buttons(self) -> Sequence[Button]:
         start, cancel = Button("Start helpers", "start"), Button("Cancel", "cancel")
-        return (Button("Go on without", "without"), start, cancel) if self._optional else (cancel, start)
+        return (Button("Skip helpers", "without"), start, cancel) if self._optional else (cancel, start)
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancels"), ("tab", "moves"), ("c", "copies the command"), ("↑↓", "scroll"))
+        return (("esc", "cancel"), ("tab", "next"), ("c", "copy command"), ("↑↓", "scroll"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key != "c":

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from backends.model import Snapshot
-from tui.details.picker import tinted
+from tui.details.picker import highlight_row
 from tui.details.sheet import grid
 from tui.details.task import task_state_line
 from tui.logs.render import label as label_of
@@ -21,7 +21,10 @@ if TYPE_CHECKING:
 
 
 class LogSourcesDialog(Dialog):
-    """Docked beside the log, which immediately shows the marked replicas, or all if none is marked."""
+    """Dialog beside the log in which the user selects the replicas whose lines are shown.
+
+    The selection applies immediately; if it is empty, all replicas are shown.
+    """
 
     cursor = 1
 
@@ -53,11 +56,13 @@ class LogSourcesDialog(Dialog):
         out = [line("  ", *(((text, "faint"),) for text, _ in table[0]))]
         for number, row in enumerate(table[1:], 1):
             selected = number == self.cursor
-            out.append(line((sym("cursor") if selected else " ", "accent"), " ", tinted(row, cells - 2, selected)))
+            out.append(
+                line((sym("cursor") if selected else " ", "accent"), " ", highlight_row(row, cells - 2, selected))
+            )
         return out
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("space", "marks"), ("n", "its node"), ("a", "all"), ("esc", "closes"))
+        return (("space", "mark"), ("n", "same node"), ("a", "all"), ("esc", "close"))
 
     def intercept_key(self, key: str, character: str | None) -> bool:
         if key == "enter":

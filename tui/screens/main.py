@@ -20,7 +20,7 @@ from backends import own_container
 from backends.api import Cluster, ExecRequest
 from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, Task
-from backends.state.projects import is_plain
+from backends.state.projects import is_standalone
 from backends.state.wording import listing
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.names import display
@@ -78,13 +78,13 @@ _CLASSES = ("-narrow", "-list-over", "-wide", "-huge", "-short", "-low")
 
 
 class PageHost(Container):
-    """Holds the pages."""
+    """Container widget that holds all pages, of which one is visible at a time."""
 
     BLANK = True
 
 
 class MainScreen(Screen[None]):
-    """Shows one location at a time, routes all keys, and implements ``Ui`` for actions."""
+    """The app's only screen. Shows one page at a time, routes all keys, and implements the ``Ui`` protocol."""
 
     BLANK = True
     DEFAULT_CSS = """
@@ -118,27 +118,34 @@ class MainScreen(Screen[None]):
         self._shape = layout(80, 24)
         self._reshaped = (0, 0, "")
         self.remapped = remapped(keymap)
-        """Replacement labels for the keys that texts mention and that the user has remapped."""
+        """Labels of the keys that the user has remapped, for texts that mention those keys."""
         self._tables: dict[str, TableSpec[Any]] = {}
         self.joining: Callable[[], tuple[str, ...]] = tuple
-        """Returns the names of the hosts whose join has no result yet."""
+        """Returns the names of the hosts that are still joining the swarm."""
         self.traffic: Callable[[bool], Traffic | None] = lambda _: None
-        """Returns the latest sample of connections."""
+        """Returns the traffic page's latest sample of network connections, grouped by task if the argument is true,
+        otherwise by service.
+        """
         self.create_and_return: CreateAndReturn | None = None
-        """State of a form that was opened from a field that needs the new object's name."""
+        """Set while the network form is open on behalf of another field or command line that needs the network's name.
+        """
         self._shell_task: asyncio.Task[None] | None = None
-        """Task of the shell that is being opened or has the terminal."""
+        """The asyncio task of the shell that is opening or running."""
         self._change_flow: ChangeFlow | None = None
         self._forwards: Forwards | None = None
         self._alarms: AlarmWatcher | None = None
         self._copies: Copies | None = None
         self.last_logs: LastLinesReader | None = None
-        """Reads the last log lines of failed tasks."""
+        """Fetches the last log lines of failed tasks."""
         self._active_changes = ActiveChanges()
         self.config_missing = own_container.config_missing()
-        """Whether the container lacks the user's configuration and they have not yet agreed to changes without it."""
+        """True if dnet-tui runs in a container without the user's configuration, and the user has not yet agreed to
+        make changes anyway.
+        """
         self.typed_blind = False
-        """Whether the keys being handled were typed before any row was shown."""
+        """Whether the keys being handled were typed during startup, before the user could see the list that they would
+        act on.
+        """
 
     def compose(self) -> ComposeResult:
         yield self.chrome.context_bar
@@ -155,30 +162,28 @@ class MainScreen(Screen[None]):
 
     @property
     def dnet(self) -> DnetApp:
-        """The app, with its session and session factory."""
         return cast("DnetApp", self.app)
 
     @property
     def cluster(self) -> Cluster:
-        """The current session's cluster."""
         return self.session.cluster
 
     @property
     def readonly(self) -> bool | str:
-        """Whether all changes are refused, or the reason as a message."""
+        """Whether all changes are refused. A string is the reason for refusing them."""
         return self.session.readonly
 
     @property
     def tables(self) -> Mapping[str, TableSpec[Any]]:
-        """All table specs by view, for completion."""
+        """The table definition of each list view, by view name. Used for command completion."""
         return TABLES
 
     def table_of(self, location: Location) -> TableSpec[Any]:
-        """Returns a location's table spec, the same object for the whole session.
+        """Returns the table definition (columns and rows) of a list view; the same object for the whole session.
 
         Raises ``LookupError`` if the location is not a list.
         """
-        view, composer, plain = location.view, self.dnet.composer, is_plain(self.cluster.snapshot)
+        view, composer, plain = location.view, self.dnet.composer, is_standalone(self.cluster.snapshot)
         if (view == "stacks" and plain) or not (view in ("contexts", "events") or composer.columns.get(view)):
             return table_of(location, plain=plain)
         if view not in self._tables:
@@ -190,7 +195,7 @@ class MainScreen(Screen[None]):
         return self._tables[view]
 
     def use(self, session: Session, start: Location) -> None:
-        """Switches to another session and resets the navigation history."""
+        """Switches to another cluster connection, opens ``start`` and resets the navigation history."""
         self.dialog.leave()
         self.prompt_pane.leave()
         self.prompts.discard_deferred()
@@ -218,7 +223,7 @@ class MainScreen(Screen[None]):
 
     @property
     def location(self) -> Location:
-        """The current location, with its current cursor and sort order."""
+        """The current view and the objects drilled into, with the page's current cursor and sort order."""
         page = self.page
         return (
             page.current_location
@@ -227,7 +232,11 @@ class MainScreen(Screen[None]):
         )
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        """Shows a location. A bare view is restored to the state it was left in."""
+        """Navigates to ``location``. If it specifies only a view, that view's last filter, sort and cursor are
+        restored.
+
+        With ``replace``, the current history entry is replaced instead of a new one being added.
+        """
         self.filter_input.end()
         current = self.location
         if replace:
@@ -242,7 +251,11 @@ class MainScreen(Screen[None]):
         self.show_location()
 
     def back(self) -> None:
-        """Goes back one step: leaves the detail pane, clears the filter, faults-only mode or marks, or goes up."""
+        """Undoes one level of navigation.
+
+        Does the first of these that applies: cancel a shell that is connecting, leave the detail pane, clear the
+        filter, turn off faults-only mode, clear the marks, or go to the parent location.
+        """
         if self.cancel_shell():
             return
         if self.on_detail:
@@ -269,10 +282,10 @@ class MainScreen(Screen[None]):
             self.nav.go_up(parent)
             self.show_location()
         else:
-            self.hint("this is the top; " + self.keymap.key("quit") + " quits")
+            self.hint(f"already at the top level; {self.keymap.quit_hint()}")
 
     def history(self, step: int) -> None:
-        """Moves back or forward in the history."""
+        """Moves back (``step=-1``) or forward (``step=1``) in the navigation history."""
         self.filter_input.end()
         self.nav.amend(self.location)
         if self.nav.walk(step) is None:
@@ -281,7 +294,6 @@ class MainScreen(Screen[None]):
         self.show_location()
 
     def _open_tab(self, view: str) -> None:
-        """Handles a click on a tab."""
         if view == "more":
             names = [name for name, _ in tabs.MORE]
             current = self.nav.location.view
@@ -297,7 +309,6 @@ class MainScreen(Screen[None]):
 
     @property
     def page(self) -> Page:
-        """The current page."""
         if self._state_page is not None and self._state_page.display:
             return self._state_page
         return self.pages[page_id(self.nav.location)]
@@ -312,7 +323,7 @@ class MainScreen(Screen[None]):
         return page
 
     def show_location(self) -> None:
-        """Shows the current location of the history."""
+        """Displays the page for the current entry of the navigation history, and hides the other pages."""
         location = self.nav.location
         page = self._page_of(location)
         self.dnet.gather_frames()
@@ -348,7 +359,7 @@ class MainScreen(Screen[None]):
         self.watch_soon()
 
     def _show_state(self) -> None:
-        """Replaces the page with a whole-screen error state, or restores it once that has ended."""
+        """Replaces the page with a whole-screen error state, or restores the page once the error is resolved."""
         content = states.whole_screen(self.ctx, self.session, self.size.width)
         page = self._state_page
         if content is None:
@@ -368,7 +379,7 @@ class MainScreen(Screen[None]):
     # Frames
 
     def frame(self, frame: Frame) -> None:
-        """Applies a new cluster state."""
+        """Updates the page, the bars and any open dialog or prompt with a new cluster state."""
         self.ctx = frame.ctx
         changes = frame.changes
         if changes is None or changes.links:
@@ -384,7 +395,7 @@ class MainScreen(Screen[None]):
             self._read_last_logs()
 
     def tick(self, now: float) -> bool:
-        """Advances the clock. Returns whether anything was redrawn."""
+        """Updates ages and timers on screen for the time ``now``. Returns whether anything was redrawn."""
         self.ctx = replace(self.ctx, now=now)
         moved = self.chrome.tick(self.ctx)
         self.dialog.redraw()
@@ -394,7 +405,10 @@ class MainScreen(Screen[None]):
         return page.tick(now) or moved if page.ready else moved
 
     def watch_soon(self) -> None:
-        """Tells the cluster what is visible, once the screen is idle."""
+        """After ``WATCH_DELAY``, tells the cluster which data the current page needs kept up to date.
+
+        Another call within that time restarts the delay.
+        """
         if self._watch_timer is not None:
             self._watch_timer.stop()
         self._watch_timer = self.set_timer(WATCH_DELAY, self._watch_now)
@@ -409,7 +423,7 @@ class MainScreen(Screen[None]):
         self._read_last_logs()
 
     def _read_last_logs(self) -> None:
-        """Reads the last log lines of the selected failed task. Rows that the cursor only passes over are skipped."""
+        """Fetches the last log lines of the selected failed task, once the cursor has stopped on it."""
         key = self.page.current_location.cursor or next(iter(self.page.targets), None)
         if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or self.page.pane == "log":
             return
@@ -441,7 +455,6 @@ class MainScreen(Screen[None]):
     # Size
 
     def on_mount(self) -> None:
-        """Lays out the screen and shows the initial view."""
         self._reshape()
         self.call_later(self.dnet.screen_mounted)
 
@@ -449,7 +462,7 @@ class MainScreen(Screen[None]):
         self._reshape()
 
     def cycle_detail(self) -> None:
-        """Cycles the detail pane through normal, bigger and off."""
+        """Cycles the detail pane's size: normal, enlarged, hidden."""
         at = DETAIL_SIZES.index(self.detail_size)
         self.detail_size = DETAIL_SIZES[(at + 1) % len(DETAIL_SIZES)]
         self._reshape()
@@ -476,13 +489,16 @@ class MainScreen(Screen[None]):
 
     @property
     def shape(self) -> Layout:
-        """Layout of the screen."""
+        """The current pane sizes of the screen."""
         return self._shape
 
     # Keys
 
     async def on_event(self, event: events.Event) -> None:
-        """Holds a key until the page opened by the previous key is mounted, then paints its effect immediately."""
+        """Dispatches a Textual event.
+
+        A key press waits until the page opened by the previous key is mounted, and its effect is painted immediately.
+        """
         typed = isinstance(event, (events.Key, events.Paste))
         if typed and self.page.is_attached:
             await self.page._mounted_event.wait()
@@ -495,29 +511,29 @@ class MainScreen(Screen[None]):
         event.stop()
         event.prevent_default()
         self.cluster.on_key()
-        if event.key == "escape" and self.toast.text:
+        if event.key == "escape" and self.toast.takes_escape:
             self.toast.hide()
             return
         accepted = self.input_guard.accepts(event)
         if self.input_guard.is_rest_of_answer():
             return
         if self.input_guard.is_late_eof() and not self.typed_ahead.active:
-            self.hint("^d ignored: the shell or editor had already ended")
+            self.hint("^d ignored: the shell or editor had already exited")
             return
         self.toast.dismiss_on_input(event)
         KEY_ORIGIN.set(KeyOrigin(self.input_guard.count, self.nav.location))
         if self.keymap.is_global(event.key) and self.keymap.is_bound_to(event.key, "quit"):
             self.press(event.key)
             return
-        if self.typed_ahead.active and not (accepted and self.has_keys_elsewhere):
+        if self.typed_ahead.active and not (accepted and self.input_has_focus):
             if event.key not in ("escape", "ctrl+c") or not self.cancel_shell():
                 self.typed_ahead.key(event)
             return
         if not accepted and event.key not in ("escape", "ctrl+c"):
-            self.hint("ignored: typed too soon after this opened")
+            self.hint("key ignored: typed too soon after this prompt opened")
             return
         if event.key == "ctrl+c" and not self._overlay_has_keys:
-            self.hint(f"{self.keymap.key('quit')} quits")
+            self.hint(self.keymap.quit_hint(typing=self.page.typing or self.filter_input.active))
             return
         handlers = (
             self.command.key,
@@ -534,12 +550,11 @@ class MainScreen(Screen[None]):
 
     @property
     def _overlay_has_keys(self) -> bool:
-        """Whether the command line, a prompt or a dialog has the focus."""
         return self.command.is_open or self.prompt_pane.is_open or self.dialog.has_keys
 
     @property
-    def has_keys_elsewhere(self) -> bool:
-        """Whether the user is typing or answering something, so that a new dialog would steal those keys."""
+    def input_has_focus(self) -> bool:
+        """Whether an input, prompt or dialog has the keyboard, so that a new dialog would steal the user's keys."""
         prompt = self.prompt_pane.prompt
         prompted = prompt is not None and prompt.takes_keys
         return (
@@ -551,15 +566,15 @@ class MainScreen(Screen[None]):
         )
 
     def on_paste(self, event: events.Paste) -> None:
-        """Routes pasted text to the active input. Elsewhere, a Docker command opens the command line."""
+        """Routes pasted text to the active input. If there is none, a pasted Docker command opens the command line."""
         event.stop()
         self.toast.dismiss_on_input(event)
         accepted = self.input_guard.accepts(event)
-        if self.typed_ahead.active and not (accepted and self.has_keys_elsewhere):
+        if self.typed_ahead.active and not (accepted and self.input_has_focus):
             self.typed_ahead.paste(event.text)
             return
         if not accepted:
-            self.hint("ignored: typed too soon after this opened")
+            self.hint("paste ignored: too soon after this prompt opened")
             return
         handlers = (
             self.command.paste,
@@ -582,7 +597,7 @@ class MainScreen(Screen[None]):
             self.edit_filter()
             self.filter_input.paste(event.text.lstrip()[1:])
         else:
-            self.hint("pasted text runs no keys, only lines that begin with : or docker")
+            self.hint("paste ignored: only lines starting with : or docker are accepted")
 
     def press(self, key: str) -> None:
         """Runs the action bound to a key, as if the key had been pressed."""
@@ -613,12 +628,12 @@ class MainScreen(Screen[None]):
     def show_message(self, text: str, *, bad: bool = False) -> None:
         """Shows a result in the tab bar or, if ``bad``, as a toast that stays until a key is pressed."""
         if bad:
-            self.toast.show_message(text)
+            self.toast.add(text)
         else:
             self.chrome.show_status(text)
 
     def hint(self, text: str) -> None:
-        """Shows progress, or why nothing happened, in the tab bar without a check mark."""
+        """Shows a progress or explanatory message in the tab bar, without a check mark."""
         self.chrome.show_status(text, done=False)
 
     def copy(self, text: str, what: str) -> None:
@@ -634,12 +649,12 @@ class MainScreen(Screen[None]):
         self.chrome.show_status(message, done=message.startswith("copied"))
 
     def edit_command(self, text: str) -> None:
-        """Opens the command line."""
+        """Opens the command line, prefilled with ``text``."""
         self.filter_input.end()
         self.command.open(text)
 
     def edit_filter(self) -> None:
-        """Opens the filter input in the title rule."""
+        """Opens the filter input in the page's title line."""
         if self.page.filterable:
             self.filter_input.start(self.location.filter)
         else:
@@ -648,50 +663,50 @@ class MainScreen(Screen[None]):
     # Actions
 
     def run_shell(self, key: Key, request: ExecRequest) -> None:
-        """Hands the terminal to a command in a container."""
+        """Runs an interactive command in a container, giving it control of the terminal."""
         from tui.screens.shell import run_shell
 
-        if self.opening_shell:
+        if self.shell_active:
             self.hint("a shell is being opened; esc cancels")
             return
         self.typed_ahead.start()
         self._shell_task = self.start_task(run_shell(self.dnet, key, request), "shell")
 
     @property
-    def opening_shell(self) -> bool:
-        """Whether a shell is being opened or has the terminal.
+    def shell_active(self) -> bool:
+        """Whether a shell in a container is starting or running.
 
-        False inside the opening task, which may need to prompt.
+        It is ``False`` inside the asyncio task that opens the shell, so that this task can still show prompts.
         """
         task = self._shell_task
         return task is not None and not task.done() and task is not asyncio.current_task()
 
     def cancel_shell(self) -> bool:
-        """Stops waiting for the connection that a shell needs. Returns ``False`` if none is pending."""
+        """Cancels a shell that is still waiting for its connection. Returns ``False`` if there is none."""
         if self._shell_task is None or self._shell_task.done():
             return False
         self._shell_task.cancel()
         self._shell_task = None
-        self.hint("given up")
+        self.hint("cancelled")
         return True
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
-        """Opens the replica picker."""
+        """Opens a dialog in which the user picks the replica to run a command or shell in."""
         from tui.screens.picker import ReplicaPicker
 
         self.dialog.open(ReplicaPicker(self, key, choice, request))
 
     def call(self, name: str, *arguments: str) -> None:
-        """Runs an action by name: the screen's own, or else that of the dialog or page."""
+        """Runs an action by name. The screen's own actions take precedence over those of the dialog or page."""
         own = self._own_acts().get(name)
         if own is not None:
             own(arguments)
             return
         if name not in CALLED:
-            raise LookupError(f"no act {name}")
+            raise LookupError(f"unknown action {name}")
         dialog = self.dialog.content
         if not ((dialog is not None and dialog.act(name)) or self.page.act(name, arguments)):
-            self.hint("that does nothing here")
+            self.hint("not available here")
 
     def _own_acts(self) -> dict[str, Callable[[Sequence[str]], None]]:
         return {
@@ -719,7 +734,7 @@ class MainScreen(Screen[None]):
             self.prompts.expect_login(node_id)
             self.start_task(nodes.try_again(node_id), "try")
         names = [name_of(self.cluster.snapshot, Key(Kind.NODE, node_id)) for node_id in node_ids]
-        self.hint(f"trying {listing(names, max_items=3)}")
+        self.hint(f"connecting to {listing(names, max_items=3)}")
 
     def _host_keys(self, node_ids: Sequence[str]) -> None:
         from tui.screens.questions import HostKeysDialog
@@ -730,7 +745,7 @@ class MainScreen(Screen[None]):
 
     @property
     def alarms(self) -> AlarmWatcher:
-        """The session's alarm watcher, created on first use."""
+        """The object that evaluates this session's alarm rules, created on first use."""
         if self._alarms is None:
             from tui.screens.alarms import AlarmWatcher
 
@@ -738,12 +753,10 @@ class MainScreen(Screen[None]):
         return self._alarms
 
     def watch_alarms(self) -> None:
-        """Starts watching alarms."""
         _ = self.alarms
 
     @property
     def forwards(self) -> Forwards:
-        """The forwarded ports of this session."""
         if self._forwards is None:
             from backends.forwards import Forwards
 
@@ -752,7 +765,6 @@ class MainScreen(Screen[None]):
 
     @property
     def copies(self) -> Copies:
-        """The session's file copies."""
         if self._copies is None:
             from tui.screens.copies import Copies
 
@@ -761,11 +773,11 @@ class MainScreen(Screen[None]):
 
     @property
     def copying(self) -> Sequence[str]:
-        """Labels of the running copies."""
+        """Labels of the file copies in progress, such as ``~/logo.svg → web.1:/srv``."""
         return [copy.label for copy in self._copies.running] if self._copies is not None else ()
 
     async def cancel_copies(self) -> None:
-        """Cancels the running copies and waits for their cleanup."""
+        """Cancels the running file copies and waits for their cleanup."""
         if self._copies is not None:
             await self._copies.close()
 
@@ -798,12 +810,12 @@ class MainScreen(Screen[None]):
     def _refresh(self) -> None:
         self.cluster.retry()
         self.cluster.refresh()
-        self.hint("reading again")
+        self.hint("refreshing")
 
     # Running actions
 
     def context(self, arguments: Sequence[str] = ()) -> ActionContext:
-        """Returns the context for running an action now."""
+        """Returns what an action needs in order to run: the cluster state, current location and selected objects."""
         return ActionContext(
             ui=self,
             snapshot=self.cluster.snapshot,
@@ -820,7 +832,7 @@ class MainScreen(Screen[None]):
         allowed = True if action.id == "back" else availability(action, context)
         blind = self.typed_blind or self.dnet.behind
         if allowed is True and blind and action.changes and action.kinds and context.targets:
-            allowed = "it was typed before the list was shown; press it again"
+            allowed = "the key was pressed before the list was shown; press it again"
             self.input_guard.interrupt()
         if allowed is not True:
             loading = self.ctx.snapshot.listed.keys() - context.snapshot.listed.keys()
@@ -848,7 +860,10 @@ class MainScreen(Screen[None]):
             self._drop_shell_input()
 
     def defer_until_confirmed(self, retry: Callable[[], object]) -> bool:
-        """Returns whether a change must wait for the missing-configuration prompt. Confirming it calls ``retry``."""
+        """Postpones a change if dnet-tui runs in a container that cannot see the user's configuration file.
+
+        In that case, asks the user whether to continue, calls ``retry`` if they agree, and returns ``True``.
+        """
         if not self.config_missing or self.session.demo or self.readonly:
             return False
         from tui.screens.no_config import confirm
@@ -857,8 +872,8 @@ class MainScreen(Screen[None]):
         return True
 
     def _drop_shell_input(self) -> None:
-        """Discards keys typed for a shell that is not opening after all."""
-        if not self.opening_shell and not self.dialog.has_keys:
+        """Discards keys typed ahead for a shell that did not open."""
+        if not self.shell_active and not self.dialog.has_keys:
             self.input_guard.interrupt()
 
     async def _await_action(self, action: ActionSpec, work: Awaitable[None]) -> None:
@@ -867,7 +882,7 @@ class MainScreen(Screen[None]):
         except Exception as error:
             self.report_error(action.title, error)
 
-    def start_task(self, work: Coroutine[Any, Any, None], what: str = "it") -> asyncio.Task[None]:
+    def start_task(self, work: Coroutine[Any, Any, None], what: str = "task") -> asyncio.Task[None]:
         """Runs ``work`` in the background and reports its errors."""
         task = asyncio.create_task(work, name=what)
         _running.add(task)
@@ -885,13 +900,13 @@ class MainScreen(Screen[None]):
             self.show_message(f"{what}: {error}" + (f" {error.hint}" if error.hint else ""), bad=True)
             return
         _log.error("%s failed", what, exc_info=error)
-        self.show_message(f"{what} failed: {error or type(error).__name__}. The log has the details.", bad=True)
+        self.show_message(f"{what} failed: {str(error) or type(error).__name__}. See the log for details.", bad=True)
 
     # Changes
 
     @property
     def change_flow(self) -> ChangeFlow:
-        """The session's change flow, imported on first use."""
+        """The object that plans, confirms and sends this session's cluster changes, created on first use."""
         if self._change_flow is None:
             from tui.screens.change.flow import ChangeFlow
 
@@ -903,7 +918,7 @@ class MainScreen(Screen[None]):
         self.change_flow.lines(lines, targets, typed, dry)
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        """Prompts for the remaining input of a change."""
+        """Opens the prompt or dialog named ``what``, such as ``scale``, for the objects in ``keys``."""
         from tui.screens.change.dialogs import open_prompt
 
         open_prompt(self, what, keys, label)

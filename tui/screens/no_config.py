@@ -10,9 +10,12 @@ from tui.screens.yes_no import YesNo
 
 
 async def confirm(screen: ScreenUi, proceed: Callable[[], object]) -> None:
-    """Asks whether to make changes without guards. After a yes, calls ``proceed`` and does not ask again."""
+    """Asks whether to make changes without the safeguards of the user's configuration file.
+
+    If the user confirms, calls ``proceed`` and does not ask again.
+    """
     messages = (own_container.NO_GUARDS, own_container.CONFIG_HINT)
-    if await YesNo.ask(screen, "Make changes without your guards?", messages, "continues without them"):
+    if await YesNo.ask(screen, "Make changes without safeguards?", messages, "continue"):
         screen.config_missing = False
         proceed()
     else:

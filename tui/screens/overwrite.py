@@ -14,7 +14,11 @@ from tui.text.span import BLANK, Line
 
 
 def confirm_on(screen: ScreenUi, name: str) -> Confirm:
-    """Returns a callback that confirms in-place writes and, in production, every overwrite."""
+    """Returns a callback that asks the user before a file in the container ``name`` is overwritten.
+
+    It asks only if the file would be overwritten in place or the cluster is marked as production, and raises
+    ``Declined`` if the user cancels.
+    """
     production = screen.session.mark == "production"
 
     async def confirm(overwrite: Overwrite) -> None:
@@ -29,11 +33,11 @@ def confirm_on(screen: ScreenUi, name: str) -> Confirm:
 
 
 class OverwriteDialog(Dialog):
-    """Cancel has the focus. In production, the container's name must be typed first."""
+    """Confirms an overwrite, with the focus on Cancel. In production, the container's name must be typed first."""
 
     docked = False
     tone = "warn"
-    confirm_label = "overwrites"
+    confirm_label = "overwrite"
 
     def __init__(
         self, screen: ScreenUi, overwrite: Overwrite, name: str, production: bool, answer: Callable[[bool], None]
@@ -47,7 +51,7 @@ class OverwriteDialog(Dialog):
         return "Overwrite in place" if self._overwrite.risk else "Overwrite"
 
     def note(self) -> str:
-        return "nothing has been changed yet"
+        return "not applied yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         return [((row, ""),) for text in self._overwrite.messages(self._name) for row in wrap(text, cells)]
@@ -60,7 +64,7 @@ class OverwriteDialog(Dialog):
         return (Button("Cancel", "cancel"), Button("Overwrite", "go") if ready else Button("(Overwrite)", "closed"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancels"), *((("enter", self.confirm_label),) if self.at < self.fields else ()))
+        return (("esc", "cancel"), *((("enter", self.confirm_label),) if self.at < self.fields else ()))
 
     def press(self, key: str, character: str | None) -> bool:
         if self._typed is None or self.at > 0:

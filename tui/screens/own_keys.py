@@ -1,4 +1,7 @@
-"""Base of pages with their own keys, which are declared with a mode in ``tui.actions`` and run here by ID."""
+"""Base class of pages with page-specific key bindings.
+
+The bindings are declared in ``tui.actions`` as part of a key mode, and dispatched here by action ID.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ from tui.text.span import Line
 
 
 class OwnKeysPage(Page):
-    """Page with key modes. A subclass defines its active modes, its actions and how typing is handled."""
+    """Page with its own key bindings, which are grouped into modes (see ``tui.actions.keys.modes``).
+
+    A subclass defines its active modes, its action handlers and how typed characters are handled.
+    """
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
@@ -22,23 +28,31 @@ class OwnKeysPage(Page):
         return {}
 
     def wants(self, action: ActionSpec) -> bool:
-        """Returns whether a mode action applies now. If not, its key keeps its global meaning."""
+        """Returns whether one of the page's own actions is currently available.
+
+        If not, the key is passed on to ``type_key`` and then to the global keymap.
+        """
         return True
 
     def type_key(self, key: str, character: str | None) -> bool:
-        """Handles a key that is not a mode action. Returning ``False`` passes it on to the global keymap."""
+        """Handles a key that is not bound to one of the page's actions, such as a typed character.
+
+        Returning ``False`` passes the key on to the global keymap.
+        """
         return False
 
     def after_key(self) -> None:
         """Called after a key was handled, to redraw."""
 
     def consume_key(self, event: events.Key) -> bool:
-        """Tries the keys of the active modes, then typing."""
+        """Runs the page action bound to a key, or else passes the key to ``type_key``. Returns whether the key was
+        handled.
+        """
         screen = self.ui
         keymap = screen.keymap
         if keymap.is_global(event.key):
             return False
-        action = keymap.own.find(event.key, self.modes)
+        action = keymap.mode_keys.find(event.key, self.modes)
         if action is not None and self.wants(action):
             screen.run_action_spec(action)
         elif self.typing and event.key == "escape" and not keymap.is_bound_to("escape", "back"):
@@ -66,9 +80,9 @@ class OwnKeysPage(Page):
         without: frozenset[str] = frozenset(),
         leave: str = "back",
     ) -> Line:
-        """Returns the footer with the keys of the active modes; see :func:`tui.actions.keys.footer.own_footer`."""
+        """Returns the footer with the key hints of the page's currently available actions."""
         screen = self.ui
-        unwanted = {action.id for action in screen.keymap.own.of(self.modes) if not self.wants(action)}
+        unwanted = {action.id for action in screen.keymap.mode_keys.of(self.modes) if not self.wants(action)}
         return mode_footer(
             screen.keymap,
             screen.context(),

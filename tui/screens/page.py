@@ -1,6 +1,6 @@
-"""Base class of pages. A page is a widget that shows one location.
+"""Base class of pages. A page is a widget that fills the main area of the screen, such as a list or a log.
 
-``tui.screens.main`` mounts a page on first use, shows one at a time, and uses only the interface defined here. All
+``tui.screens.main`` mounts a page on first use, shows one at a time, and uses only the interface defined here. Most
 tables share one page (``tui.screens.pages.list``); text, logs and YAML have their own. To add a page, subclass ``Page``
 and register it in ``tui.screens.registry``.
 """
@@ -40,10 +40,10 @@ class Page(Widget):
     BLANK = True  # skips Textual's per-row styles and filters on every paint
 
     shape: Layout = Layout()
-    """Layout of the screen; see :meth:`adapt`."""
+    """The current sizes of the screen's panes, set by :meth:`adapt`."""
 
     ready = False
-    """Whether the page is mounted and can be called."""
+    """Whether the page is mounted, so that its methods may be called."""
 
     def __init__(self, page_id: str) -> None:
         super().__init__(id=f"page-{page_id}")
@@ -53,50 +53,50 @@ class Page(Widget):
 
     @property
     def layout(self) -> TextualLayout:
-        """The planned layout, if any. Overridden because styles accept layouts by name only."""
+        """The layout set by ``lay_out``, if any. Overridden because Textual styles accept a layout only by name."""
         return self._planned or super().layout
 
     def lay_out(self, plan: LayoutPlan) -> None:
-        """Positions the page's widgets with a function of its size; see ``tui.screens.panes``."""
+        """Sets the function that positions the page's widgets for a given page size; see ``tui.screens.panes``."""
         self._planned = PlannedLayout(plan)
 
     def relayout(self) -> None:
-        """Requests a new layout at the same size.
+        """Recomputes the layout although the page's size has not changed.
 
-        Textual drops a widget's cached arrangement when one of its children requests a layout, but not when the widget
-        itself does.
+        Textual invalidates a widget's cached arrangement when one of its children requests a layout, but not when the
+        widget itself does.
         """
         for child in self.children[:1]:
             child.refresh(layout=True)
 
     @cached_property
     def ui(self) -> ScreenUi:
-        """The screen that shows this page, which provides the ``Ui`` of actions and the session."""
+        """The main screen, which implements ``Ui`` and provides the session."""
         return cast(ScreenUi, self.screen)
 
     def on_mount(self) -> None:
-        """Tells the screen that the page can be opened. Textual also runs the handlers of subclasses."""
+        """Notifies the screen that the page is ready to open. Textual also calls each subclass's ``on_mount``."""
         self.ready = True
         self.ui.page_mounted(self)
 
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows a location. Called every time the page becomes visible, even for the same location."""
+        """Shows the view and objects that ``location`` specifies. Called every time the page becomes visible."""
         self.location = location
 
     def frame(self, frame: Frame) -> None:
         """Applies a new cluster state. Called only while the page is visible."""
 
     def tick(self, now: float) -> bool:
-        """Advances the clock. Returns whether anything was redrawn."""
+        """Updates time-dependent content, such as ages. Returns whether anything was redrawn."""
         return False
 
     def close(self) -> None:
-        """Stops streams when the page is hidden. It may be opened again."""
+        """Called when the page is hidden, to stop its streams. The page may be opened again later."""
 
     def adapt(self, shape: Layout) -> None:
-        """Applies a new layout after a resize or ``v``."""
+        """Applies a new layout after the terminal is resized or the detail pane's size is changed with ``v``."""
         self.shape = shape
 
     # Queried by the screen
@@ -108,20 +108,22 @@ class Page(Widget):
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """The active modes of ``tui.actions.keys.modes``, most specific first.
+        """Names of the active key binding modes (see ``tui.actions.keys.modes``), most specific first.
 
-        Their keys take precedence over all others.
+        The keys of these modes take precedence over the normal keymap.
         """
         return ()
 
     @property
     def current_location(self) -> Location:
-        """The location with its current cursor, sort order and filter, to restore on return."""
+        """The page's location, updated with the current cursor, sort order and filter, so that going back restores
+        them.
+        """
         return self.location
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """Targets of actions: the marked objects, or else the one under the cursor."""
+        """The objects that actions apply to: the marked ones, or else the one under the cursor."""
         return ()
 
     @property
@@ -131,26 +133,26 @@ class Page(Widget):
 
     @property
     def candidates(self) -> Sequence[Key]:
-        """The marked objects, or else all that are shown."""
+        """The marked objects, or all visible objects if none is marked."""
         return ()
 
     @property
     def unsent_warning(self) -> str:
-        """Message about unsent input and what happens to it on quit; empty if there is none."""
+        """Warning shown on quit if the page has typed input that was not submitted; otherwise empty."""
         return ""
 
     @property
     def no_target_reason(self) -> str:
-        """Why there are no targets, as a clause."""
-        return "no row is under the cursor"
+        """Explains why there is no object to act on, such as ``no row is selected``."""
+        return "no row is selected"
 
     @property
     def skipped_note(self) -> str:
-        """Message about marked objects that are not targets; empty if there are none."""
+        """Message about marked rows that an action will skip; empty if there are none."""
         return ""
 
     def unmark(self, keys: Collection[Key]) -> None:
-        """Unmarks the rows that a change is being applied to."""
+        """Clears the marks on the given rows. Called when a change is applied to them."""
 
     @property
     def interest(self) -> Interest:
@@ -159,17 +161,22 @@ class Page(Widget):
 
     @property
     def filterable(self) -> bool:
-        """Whether ``/`` works on this page."""
+        """Whether the page can be filtered or searched with the ``/`` key."""
         return False
 
     @property
     def searches(self) -> bool:
-        """Whether ``/`` jumps to matches instead of hiding other rows."""
+        """Whether the ``/`` key searches (jumps to matches) instead of filtering (hides other rows)."""
         return False
 
     @property
     def typing(self) -> bool:
         """Whether characters are typed into the page, which disables global keys."""
+        return False
+
+    @property
+    def keeps_input(self) -> bool:
+        """Whether typed input is preserved after leaving the page."""
         return False
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
@@ -191,7 +198,10 @@ class Page(Widget):
         return False
 
     def expects_question(self, question: Question) -> bool:
-        """Returns whether this page just triggered an SSH question, which then opens at once."""
+        """Returns whether this page caused the SSH prompt ``question``, such as a password request.
+
+        If so, the prompt opens immediately instead of being deferred.
+        """
         return False
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:

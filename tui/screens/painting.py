@@ -1,4 +1,4 @@
-"""Shortcuts and workarounds for Textual's painting. They use its private API, which is why its version is pinned."""
+"""Optimisations and workarounds for Textual's painting. They use private API, so Textual's version is pinned."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from textual.widget import Widget
 
 
 class SteadyCompositor(Compositor):
-    """Compositor that keeps its map until the next layout.
+    """Compositor that keeps its widget position map until the next layout.
 
-    Textual drops the map when a hidden widget changes and rebuilds it at the next size query, so whatever has moved or
-    disappeared by then is never repainted. A container that scrolls its widgets would still drop the map; ours scroll
-    lines.
+    Textual invalidates the map when a hidden widget changes, and rebuilds it at the next size query. Widgets that moved
+    or disappeared in between are then never repainted. A container that scrolls child widgets would still invalidate
+    the map, but this app's widgets only scroll their own lines.
     """
 
     def update_widgets(self, widgets: set[Widget]) -> None:
@@ -26,7 +26,7 @@ class SteadyCompositor(Compositor):
 def paint_now(screen: Screen[None]) -> None:
     """Paints changed widgets immediately, bypassing Textual's three message queues and timer.
 
-    Leaves it to Textual if more keys are queued or a widget needs a new layout.
+    Falls back to Textual's normal painting if more keys are queued or a widget needs a new layout.
     """
     visible = screen._compositor.visible_widgets
     if screen.app._batch_count or screen.message_queue_size or any(widget._layout_required for widget in visible):
@@ -44,7 +44,9 @@ def paint_now(screen: Screen[None]) -> None:
 
 
 def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
-    """Writes a widget's changed rows straight to the terminal, unless another widget overlaps it."""
+    """Writes a widget's changed rows straight to the terminal. Returns ``False`` if it cannot, as when the widget is
+    covered.
+    """
     app = screen.app
     visible = screen._compositor.visible_widgets  # front to back
     if widget not in visible or app._driver is None or app.is_headless:
@@ -64,7 +66,10 @@ def _paint_alone(screen: Screen[None], widget: Widget) -> bool:
 
 
 def paint_row(screen: Screen[Any], y: int) -> None:
-    """Paints a row immediately, along with all dirty widgets, since Textual marks them clean after any frame."""
+    """Paints screen row ``y`` immediately.
+
+    Also paints all widgets with pending changes, because Textual marks them as clean after any frame.
+    """
     compositor = screen._compositor
     compositor.update_widgets(screen._dirty_widgets & compositor.visible_widgets.keys())
     compositor._dirty_regions.add(Region(0, y, screen.size.width, 1))
@@ -72,7 +77,7 @@ def paint_row(screen: Screen[Any], y: int) -> None:
 
 
 def paint_all(screen: Screen[None]) -> None:
-    """Paints every cell at once."""
+    """Repaints the whole screen immediately."""
     screen.app._display(screen, screen._compositor.render_update(full=True))
 
 
@@ -85,6 +90,6 @@ def is_busy(screen: Screen[Any]) -> bool:
 
 
 def is_painted(screen: Screen[Any]) -> bool:
-    """Returns whether the screen has settled, with no further frame pending."""
+    """Returns whether the screen is fully painted, with no repaint or other work pending."""
     due = screen._dirty_widgets or any(widget._repaint_required for widget in screen._compositor.visible_widgets)
     return not due and not is_busy(screen)

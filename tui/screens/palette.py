@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING, Any, cast
 from textual.command import DiscoveryHit, Hit, Hits, Provider
 from textual.content import Content
 
-from backends.model import Key
+from backends.model import Key, Kind, Snapshot
+from backends.state.wording import plural
 from tui.actions.keys.keymap import availability
 from tui.actions.keys.names import display
 from tui.actions.line.command import NAMED, LineContext, ParsedCommand, parse
-from tui.actions.objects import names
+from tui.actions.objects import get, name_of, names
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.screens.protocol import ScreenUi
 from tui.text.clean import clean
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
 
 #: Maximum objects per search: Textual takes 0.3 ms to score and lay out each.
 _MAX_RESULTS = 30
+#: Score of an action that matches only by its description: below every match of a title or name.
+_DESCRIPTION_SCORE = 0.5 / _MAX_RESULTS
 
 
 class PaletteProvider(Provider):
@@ -50,7 +53,7 @@ class PaletteProvider(Provider):
     def _actions(self) -> Iterator[ActionSpec]:
         main, context = self._main, self._current_context
         kind = context.target.kind if context.target else None
-        own = main.keymap.own.of(main.page.modes)
+        own = main.keymap.mode_keys.of(main.page.modes)
         yield from (action for action in own if availability(action, context) is True)
         for action in main.keymap.actions_in(view=context.location.view, kind=kind, pane="list"):
             if action.group in ("List", "Panes") or action.id == "palette":
@@ -59,28 +62,31 @@ class PaletteProvider(Provider):
                 yield action
 
     async def discover(self) -> Hits:
-        """All actions, before anything is typed."""
+        """Yields the available actions, which the palette lists before anything is typed."""
         for action in self._actions():
             yield DiscoveryHit(
-                Content(_label(action)),
+                Content(_label(action, self._context)),
                 partial(self._run, action),
                 text=action.title,
                 help=clean(action.help),
             )
 
     async def search(self, query: str) -> Hits:
-        """Finds the entries that match the letters typed."""
+        """Yields the actions and objects that match ``query``."""
         matcher = self.matcher(query)
         for action in self._actions():
             text = f"{action.title} {action.verb}".strip()
-            if (score := matcher.match(text)) > 0:
-                yield Hit(score, Content(_label(action)), partial(self._run, action), help=clean(action.help))
-        for rank, (name, key) in enumerate(closest(query, names(self._main.cluster.snapshot, NAMED))):
+            described = all(word in action.help.lower() for word in query.lower().split())
+            if (score := matcher.match(text) or described * _DESCRIPTION_SCORE) > 0:
+                shown = Content(_label(action, self._context))
+                yield Hit(score, shown, partial(self._run, action), help=clean(action.help))
+        snapshot = self._main.cluster.snapshot
+        for rank, (name, key) in enumerate(closest(query, names(snapshot, NAMED))):
             # Textual's matcher tries every placement of scattered letters, which takes seconds for a name with many
             # zeros.
             score = 0.9 * matcher.match(name) if query.lower() in name.lower() else 1 / (rank + 1)
-            shown = Content(f"{clean(name)}  {key.kind.value}")
-            yield Hit(score, shown, partial(self._open, key, name), help="Goes to it.")
+            shown = Content(clean(f"{name}  {key.kind.value}{_on_node(snapshot, key)}"))
+            yield Hit(score, shown, partial(self._open, key, name), help="Go to this object.")
 
     def _open(self, key: Key, name: str) -> None:
         main = self._main
@@ -93,13 +99,28 @@ class PaletteProvider(Provider):
 
 
 def closest(query: str, named: Iterable[tuple[str, Key]]) -> list[tuple[str, Key]]:
-    """Returns the best names that contain ``query`` as a subsequence: substring matches first, then the shortest."""
+    """Returns the (name, key) pairs whose name contains the letters of ``query`` in order.
+
+    Exact substring matches come first, then shorter names. The number of results is limited.
+    """
     query = query.lower()
     fits = re.compile("".join(f"[^{letter}]*+{letter}" for letter in map(re.escape, query))).match
     matches = [one for one in named if fits(one[0].lower())]
     return heapq.nsmallest(_MAX_RESULTS, matches, key=lambda one: (query not in one[0].lower(), len(one[0])))
 
 
-def _label(action: ActionSpec) -> str:
+def _on_node(snapshot: Snapshot, key: Key) -> str:
+    """Returns a suffix such as `` on worker-1`` for a node-local object, whose name may exist on other nodes too."""
+    node_id = getattr(get(snapshot, key), "node_id", "") if key.kind is not Kind.NODE else ""
+    return f" on {snapshot.node_name(node_id)}" if node_id else ""
+
+
+def _label(action: ActionSpec, context: ActionContext) -> str:
+    """Returns an action's palette entry: its title, its key binding, and the objects that it would act on."""
     key = display(action.keys[0]) if action.keys else f":{action.verb}" if action.verb else ""
-    return f"{action.title}  {key}"
+    targets = context.targets if action.kinds else ()
+    if not targets:
+        return f"{action.title}  {key}"
+    kind = targets[0].kind.value
+    objects = plural(len(targets), kind) if targets[1:] else f"{kind} {name_of(context.snapshot, targets[0])}"
+    return f"{action.title}  {key}  ({clean(objects)})"

@@ -1,4 +1,4 @@
-"""Positions widgets with a pure function of the size. No style affects a pane's position, so nothing jumps."""
+"""Positions widgets with a pure function of the page size. CSS has no effect on positions, so panes never shift."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ LayoutPlan = Callable[[int, int], Mapping[str, Region]]
 
 
 class PlannedLayout(Layout):
-    """A Textual layout driven by a :data:`LayoutPlan`."""
+    """Textual layout that positions widgets with ``plan(width, height)``, which maps widget IDs to regions."""
 
     name = "planned"
 
@@ -24,7 +24,7 @@ class PlannedLayout(Layout):
         self._plan = plan
 
     def arrange(self, parent: Widget, children: list[Widget], size: Size, greedy: bool = True) -> list[WidgetPlacement]:
-        """Places each child that the plan names and that has an area."""
+        """Places each child that has a non-empty region in the plan."""
         regions = self._plan(size.width, size.height)
         return [
             # Title rules are drawn on top, so that they cover the first row of a list without column titles.
@@ -35,5 +35,4 @@ class PlannedLayout(Layout):
 
 
 def regions_of(areas: Mapping[str, Area]) -> dict[str, Region]:
-    """Areas as Textual's regions."""
     return {name: Region(*area) for name, area in areas.items()}

@@ -21,36 +21,36 @@ _MAX_SKIPPED = 3
 
 
 class ReplicaPicker(Dialog):
-    """Lists each replica's slot, state, node, address and connection, with the best one preselected."""
+    """Dialog for choosing the replica in which to open a shell. Lists each one's slot, state, node and address."""
 
     docked = False
-    confirm_act, confirm_label = "open", "opens"
+    confirm_act, confirm_label = "open", "open"
 
     def __init__(self, screen: ScreenUi, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         super().__init__()
         self._screen, self._key, self._choice, self._request = screen, key, tuple(choice), request
         self._row = 0
-        """Index of the selected replica; -1 if it no longer exists, until another is selected."""
+        """Index of the selected replica; -1 after that replica disappears, until the user selects another."""
         self._missing_message = ""
-        """Shown while no replica is selected."""
+        """Message shown while no replica is selected."""
         self._seen: Snapshot | None = None
         self._why = ""
         """Why there is no replica to choose."""
 
     def title(self) -> str:
         name = name_of(self._screen.ctx.snapshot, self._key)
-        return f"Shell into {name}" if self._request.tools is None else f"Shell with tools in the network of {name}"
+        return f"Shell into {name}" if self._request.tools is None else f"Debug shell in the network of {name}"
 
     def note(self) -> str:
         count = len(self._choice)
-        return f"{plural(count, 'replica')} run{'s' if count == 1 else ''}" if count else ""
+        return f"{plural(count, 'replica')} running" if count else ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         self._update_choices(ctx)
         if not self._choice:
             return [
                 BLANK,
-                (("reading where it runs" if tasks_unlisted(ctx.snapshot, self._key) else f"{self._why}.", "muted"),),
+                (("locating replicas" if tasks_unlisted(ctx.snapshot, self._key) else f"{self._why}.", "muted"),),
             ]
         rows = picker_rows(self._choice, self._row, ctx, cells)
         skipped = skipped_replicas(ctx.snapshot, self._key, self._choice, can_connect=ctx.ssh_enabled)
@@ -62,7 +62,7 @@ class ReplicaPicker(Dialog):
         return [BLANK, *rows, *more, BLANK, *equivalent_command_rows(self._choice[self._row], ctx, cells)]
 
     def _update_choices(self, ctx: RenderContext) -> None:
-        """Refreshes the replicas, keeping the cursor on the same one."""
+        """Reloads the list of replicas from the snapshot, keeping the same replica selected."""
         if ctx.snapshot is self._seen:
             return
         self._seen = ctx.snapshot
@@ -70,7 +70,7 @@ class ReplicaPicker(Dialog):
         before = self._choice[self._row] if self._choice and self._row >= 0 else None
         self._choice = () if isinstance(targets, str) else targets
         if before is not None:
-            self._select(lambda one: one.is_same(before), f"{before.name} is gone; choose another.")
+            self._select(lambda one: one.is_same(before), f"{before.name} no longer exists; choose another.")
         self._why = targets if isinstance(targets, str) else ""
 
     def _select(self, matches: Callable[[ExecTarget], bool], missing_message: str) -> None:
@@ -81,11 +81,14 @@ class ReplicaPicker(Dialog):
         return (Button("Open shell", "open"), Button("Cancel", "cancel"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        on_all = (("X", "a command on all"),) if self._request.tools is None else ()
-        return (("↑↓", "choose"), ("enter", "opens"), *on_all, ("esc", "cancels"))
+        on_all = (("X", "run on all"),) if self._request.tools is None else ()
+        return (("↑↓", "select"), ("enter", "open"), *on_all, ("esc", "cancel"))
 
     def press(self, key: str, character: str | None) -> bool:
-        """Moves the cursor; a digit is a slot."""
+        """Handles a key in the replica picker; returns whether it was used.
+
+        Up and down move the cursor, and a digit selects the replica with that number.
+        """
         if not self._choice:
             return False
         if key in ("down", "j", "up", "k"):

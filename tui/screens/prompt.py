@@ -11,7 +11,7 @@ from textual import events
 
 from tui.frame.titles import keys as key_line
 from tui.look.symbols import sym
-from tui.screens.rows_above import RowsAbove
+from tui.screens.footer_popup import FooterPopup
 from tui.text.bar import BarItem
 from tui.text.fit import cut_line, line_width
 from tui.text.span import Line, line
@@ -22,18 +22,22 @@ class Prompt:
     """Content and key handling of an inline prompt."""
 
     takes_keys = True
-    """Whether it receives all keys. Otherwise it gets only ``esc``, and the rest go to the page."""
+    """Whether the prompt receives all keys. Otherwise it gets only ``esc``, and the rest go to the page."""
+    has_input = False
+    """Whether the prompt has a text field, whose content ``esc`` discards."""
 
     def title(self) -> str:
-        """Verb and name: ``Scale web``."""
+        """Returns the title, such as ``Scale web``."""
         raise NotImplementedError
 
     def right(self) -> str:
-        """Returns the text at the right end of the rule, usually the equivalent Docker command."""
+        """Returns the text at the right end of the title bar, usually the equivalent Docker command."""
         return ""
 
     def rows(self, cells: int) -> Sequence[Line]:
-        """Returns the body rows: the value and its effect."""
+        """Returns the lines below the prompt's title, ``cells`` wide, such as an input field and a preview of its
+        effect.
+        """
         raise NotImplementedError
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -51,11 +55,11 @@ class Prompt:
         """Handles pasted text."""
 
     def on_dismiss(self) -> None:
-        """Called on ``esc``, or when another prompt replaces this one."""
+        """Called when the prompt is closed without an answer: by ``esc``, or because another prompt replaces it."""
 
 
-class PromptPane(RowsAbove):
-    """Shows one prompt at a time."""
+class PromptPane(FooterPopup):
+    """Pane above the footer that shows one inline prompt at a time."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
@@ -73,7 +77,7 @@ class PromptPane(RowsAbove):
         self.redraw()
 
     def close(self) -> None:
-        """Hides the prompt and releases the keys."""
+        """Hides the prompt and returns keyboard input to the page."""
         if self.prompt is not None:
             self.prompt = None
             self.hide()
@@ -108,7 +112,7 @@ class PromptPane(RowsAbove):
         return True
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Returns the title rule, followed by the prompt's rows."""
+        """Returns the prompt's title bar and body lines, each with its background style."""
         prompt = self.prompt
         if prompt is None:
             return ()

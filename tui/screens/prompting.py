@@ -1,4 +1,4 @@
-"""Decides when prompts open: those the user triggered open at once, unsolicited ones wait for a key."""
+"""Decides when prompts open. Prompts that the user triggered open at once; others wait until the user opens them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ REQUEST_WINDOW = 60.0
 
 
 class DeferredPrompt(Struct, frozen=True, eq=False):
-    """A prompt that arrived while the keyboard was in use elsewhere."""
+    """A prompt that was queued because the user was busy with something else."""
 
     question: Prompt | Dialog
     drop: Callable[[], None]
@@ -37,35 +37,36 @@ class DeferredPrompt(Struct, frozen=True, eq=False):
 
 
 class PromptScheduler:
-    """Opens or defers the prompts of the main screen."""
+    """Opens each confirmation or SSH login prompt immediately, or defers it if it would interrupt the user."""
 
     def __init__(self, screen: ScreenUi) -> None:
         self.screen = screen
         self.deferred: list[DeferredPrompt] = []
         self._requested_nodes: dict[str, float] = {}
-        """Nodes that the user asked to connect to: node ID to expiry time."""
+        """Expiry time of each of the user's requests to connect to a node, by node ID."""
         self._last_answered: tuple[object, float] | None = None
-        """Key and expiry time of the last answered question. If it is repeated promptly, it opens at once."""
+        """``Question.key`` of the last answered question, and a deadline. If the same question is asked again before
+        the deadline, it opens immediately.
+        """
         self._seen: set[Question] = set()
 
     @property
     def queue(self) -> QuestionQueue | None:
-        """The session's queue of login questions."""
+        """The session's queue of SSH login questions, such as password prompts; ``None`` if it has none."""
         return self.screen.session.question_queue
 
     @property
     def waiting(self) -> tuple[Question, ...]:
-        """Pending login questions, oldest first."""
+        """The unanswered SSH login questions, oldest first."""
         return self.queue.waiting if self.queue is not None else ()
 
     @property
     def ctx(self) -> RenderContext:
-        """The screen's current render context."""
         return self.screen.ctx
 
     @property
     def active(self) -> bool:
-        """Whether the dialog has the focus."""
+        """Whether a dialog has the keyboard focus."""
         return self.screen.dialog.active
 
     def expect_login(self, node_id: str) -> None:
@@ -76,7 +77,7 @@ class PromptScheduler:
             self._open_login(question)
 
     def done(self, node_id: str) -> None:
-        """Records that the connection attempt to a node has ended."""
+        """Records that the connection attempt to a node has ended, so that its login prompts no longer open at once."""
         self._requested_nodes.pop(node_id, None)
 
     def open_next(self) -> None:
@@ -91,12 +92,12 @@ class PromptScheduler:
         elif self.waiting:
             self._open_login(self.waiting[0])
         else:
-            self.screen.hint("no question waits")
+            self.screen.hint("no pending prompts")
 
     def offer(self, question: Prompt | Dialog, drop: Callable[[], None] = lambda: None) -> None:
-        """Opens a prompt that results from an earlier key press, or defers it if the user has moved on.
+        """Opens a prompt, or defers it if the user has moved on since the key press that caused it.
 
-        ``drop`` is called if it is never opened.
+        ``drop`` is called if the prompt is discarded without being opened.
         """
         screen = self.screen
         if self.is_free:
@@ -105,10 +106,13 @@ class PromptScheduler:
         self.deferred.append(DeferredPrompt(question, drop))
         self._update_header()
         key = screen.keymap.key("question.open")
-        screen.hint(f"{question.title().rstrip('?')}: waits for your answer, {key} opens it")
+        screen.hint(f"{question.title().rstrip('?')}: confirmation pending, press {key}")
 
     def reopen(self, text: str, refused: str) -> None:
-        """Reopens a rejected ``:`` line with the reason. If the user has moved on, only shows the reason."""
+        """Reopens the ``:`` command line with a rejected command (``text``) and its error (``refused``).
+
+        If the user has since started something else, only shows the error.
+        """
         if text and self.is_free:
             self.screen.command.open(text, refused=refused)
             self.screen.input_guard.interrupt()
@@ -116,9 +120,9 @@ class PromptScheduler:
             self.screen.show_message(refused, bad=True)
 
     async def confirmed(self, question: Callable[[Callable[[bool], None]], Prompt | Dialog]) -> bool:
-        """Offers the prompt that ``question`` builds from an answer callback, and waits for the answer.
+        """Shows a confirmation prompt and returns the answer. ``question`` builds the prompt from an answer callback.
 
-        Switching sessions counts as no.
+        Switching sessions counts as no. Cancelling the calling task removes the prompt.
         """
         answer: asyncio.Future[tuple[bool, KeyOrigin | None]] = asyncio.get_running_loop().create_future()
 
@@ -126,10 +130,27 @@ class PromptScheduler:
             if not answer.done():
                 answer.set_result((yes, KEY_ORIGIN.get()))
 
-        self.offer(question(on_answer), lambda: on_answer(False))
-        yes, origin = await answer
+        prompt = question(on_answer)
+        self.offer(prompt, lambda: on_answer(False))
+        try:
+            yes, origin = await answer
+        except asyncio.CancelledError:
+            self._withdraw(prompt)
+            raise
         KEY_ORIGIN.set(origin)  # whatever follows was caused by the key that answered
         return yes
+
+    def _withdraw(self, question: Prompt | Dialog) -> None:
+        """Removes a prompt whose answer is no longer needed, whether it is open or deferred."""
+        screen = self.screen
+        if not screen.is_running:
+            return
+        if screen.dialog.content is question:
+            screen.dialog.close()
+        elif screen.prompt_pane.prompt is question:
+            screen.prompt_pane.close()
+        self.deferred = [one for one in self.deferred if one.question is not question]
+        self._update_header()
 
     def discard_deferred(self) -> None:
         """Drops the deferred prompts, so that they do not carry over to another session."""
@@ -144,9 +165,12 @@ class PromptScheduler:
 
     @property
     def is_free(self) -> bool:
-        """Whether the user has started nothing else since the key press that led here."""
+        """Whether a prompt can open without interrupting the user.
+
+        False if the user has navigated or started typing since the key press that began the current operation.
+        """
         screen, origin = self.screen, KEY_ORIGIN.get()
-        if screen.has_keys_elsewhere or screen.opening_shell:
+        if screen.input_has_focus or screen.shell_active:
             return False
         if origin is None:
             return True
@@ -156,19 +180,22 @@ class PromptScheduler:
         return not screen.page.typing or screen.input_guard.count == origin.number
 
     def on_questions_changed(self) -> None:
-        """Opens a new login question if the user is waiting for it."""
+        """Opens the dialog for a new SSH login question if the user is waiting for that connection."""
         new = [question for question in self.waiting if question not in self._seen]
         self._seen = set(self.waiting)
         self.screen.dialog.redraw()
-        if self.screen.dialog.content is None and not self.screen.has_keys_elsewhere:
+        if self.screen.dialog.content is None and not self.screen.input_has_focus:
             for question in new:
                 if self._is_expected(question):
                     self._open_login(question, unsolicited=True)
                     return
 
     def on_nodes_changed(self) -> None:
-        """Opens the login prompt of a requested node. Only the node state links a question to its node."""
-        if self.screen.dialog.content is None and self._requested_nodes and not self.screen.has_keys_elsewhere:
+        """Opens any pending SSH login prompt for a node that the user asked to connect to.
+
+        Called when the nodes' SSH states change, because a prompt can be matched to its node only through that state.
+        """
+        if self.screen.dialog.content is None and self._requested_nodes and not self.screen.input_has_focus:
             now = asyncio.get_running_loop().time()
             self._requested_nodes = {node: end for node, end in self._requested_nodes.items() if end > now}
             for node_id in self._requested_nodes:
@@ -178,7 +205,7 @@ class PromptScheduler:
                     return
 
     def answer(self, question: Question, text: str | None) -> None:
-        """Answers a login question; ``None`` declines it."""
+        """Answers an SSH login question with ``text``, or declines it if ``text`` is ``None``."""
         self._last_answered = (
             (question.key, asyncio.get_running_loop().time() + REQUEST_WINDOW) if text is not None else None
         )
@@ -189,7 +216,9 @@ class PromptScheduler:
             self._requested_nodes.clear()
 
     def postpone(self) -> None:
-        """Closes the dialog but leaves its question pending, and stops waiting for the login."""
+        """Closes the SSH login dialog, leaving its question unanswered for later, and cancels any shell that is waiting
+        for it.
+        """
         self._requested_nodes.clear()
         self.screen.dialog.close()
         self.screen.cancel_shell()
@@ -216,7 +245,7 @@ class PromptScheduler:
         self._open(dialog_for(self, question), unsolicited=unsolicited)
 
     def _open(self, question: Prompt | Dialog, *, unsolicited: bool = False) -> None:
-        """Opens and focuses a prompt. An ``unsolicited`` one ignores keys that were typed for something else."""
+        """Opens and focuses a prompt. If it is ``unsolicited``, keys are ignored until the user pauses typing."""
         if isinstance(question, Prompt):
             self.screen.prompt_pane.open(question)
         else:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class QuestionDialog(Dialog):
-    """Base of dialogs for an SSH question. The answer goes to ``prompts``."""
+    """Base class of dialogs that ask an SSH login question, such as a password or whether to trust a host key."""
 
     def __init__(self, prompts: PromptScheduler, question: Question) -> None:
         super().__init__()
@@ -42,7 +42,7 @@ class SecretDialog(QuestionDialog):
     """Prompts for a passphrase, password or code."""
 
     fields = 1
-    confirm_act, confirm_label = "answer", "answers"
+    confirm_act, confirm_label = "answer", "submit"
 
     def __init__(self, prompts: PromptScheduler, question: Question) -> None:
         super().__init__(prompts, question)
@@ -55,15 +55,15 @@ class SecretDialog(QuestionDialog):
         )
 
     def buttons(self) -> Sequence[Button]:
-        verb = {"passphrase": "Unlock", "password": "Log in"}.get(self.question.kind, "Answer")
-        return (Button(verb, "answer"), Button("Later", "cancel"), Button("Do without", "decline"))
+        verb = {"passphrase": "Unlock", "password": "Log in"}.get(self.question.kind, "Submit")
+        return (Button(verb, "answer"), Button("Later", "cancel"), Button("Skip", "decline"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        show = () if self.question.echo else (("^v", "hides" if self._revealed else "shows"),)
-        return (("enter", "answers"), ("esc", "later"), *show, ("tab", "moves"))
+        show = () if self.question.echo else (("^v", "hide" if self._revealed else "show"),)
+        return (("enter", "submit"), ("esc", "later"), *show, ("tab", "next"))
 
     def press(self, key: str, character: str | None) -> bool:
-        """Edits the input, which is stored nowhere else."""
+        """Handles a key in the input field. ``ctrl+v`` shows or hides the typed secret."""
         if key == "ctrl+v" and not self.question.echo:
             self._revealed = not self._revealed
             return True
@@ -87,7 +87,7 @@ class SecretDialog(QuestionDialog):
         if act == "answer":
             text, self._edit = self._edit.text, LineEdit()
             if not text and self.question.kind != "prompt":
-                self._prompts.screen.hint("nothing was typed")
+                self._prompts.screen.hint("the field is empty")
                 return
             self._prompts.answer(self.question, text)
         elif act == "decline":
@@ -102,21 +102,21 @@ class UnknownHostKeyDialog(QuestionDialog):
 
     docked = False
     tone = "warn"
-    confirm_act, confirm_label = "trust", "trusts it"
+    confirm_act, confirm_label = "trust", "trust"
 
     def note(self) -> str:
-        """Notes that no connection is made before the answer."""
+        """Returns the title bar note: the number of other pending questions, or else ``not connected``."""
         return super().note() or "not connected"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the key, how to verify it, and what trusting it writes where."""
+        """Renders the host key's fingerprint, how to verify it, and the file that it is added to if trusted."""
         return ssh_prompts.unknown_key_rows(self.question, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
         return (Button("Cancel", "decline"), Button("Trust and connect", "trust"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancels"), ("tab", "moves"), ("c", "copies the fingerprint"))
+        return (("esc", "cancel"), ("tab", "next"), ("c", "copy fingerprint"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
@@ -125,14 +125,14 @@ class UnknownHostKeyDialog(QuestionDialog):
         return False
 
     def on_button(self, act: str) -> None:
-        """Trusts the key only for the trust button; anything else rejects it."""
+        """Accepts the host key if the trust button was pressed; any other action rejects it."""
         from backends.ssh.questions import YES
 
         self._prompts.answer(self.question, YES if act == "trust" else None)
 
 
 class HostKeysDialog(Dialog):
-    """Shows a node's known host keys, or the details of a changed key, with no option to bypass it."""
+    """Shows a node's known host keys, or the details of a changed host key. A changed key cannot be accepted here."""
 
     docked = False
 
@@ -151,7 +151,7 @@ class HostKeysDialog(Dialog):
         return f"Host key of {name} has changed" if self._changed is not None else f"Host key of {name}"
 
     def note(self) -> str:
-        """Notes that a changed key blocks the connection."""
+        """Returns the title bar note: ``not connected`` if the host key has changed, otherwise empty."""
         return "not connected" if self._changed is not None else ""
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
@@ -161,13 +161,13 @@ class HostKeysDialog(Dialog):
         return ssh_prompts.known_key_rows(self._node, reach, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
-        """Deliberately offers no button to accept a changed key."""
+        """Returns the dialog's buttons. There is deliberately none to accept a changed host key."""
         close = Button("Close", "cancel")
-        return (close, Button("Copy the lines", "copy")) if self._changed is not None else (close,)
+        return (close, Button("Copy commands", "copy")) if self._changed is not None else (close,)
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        copies = (("c", "copies the lines"),) if self._changed is not None else (("c", "copies the fingerprint"),)
-        return (("esc", "closes"), *copies, ("t", "tries again"))
+        copies = (("c", "copy commands"),) if self._changed is not None else (("c", "copy fingerprint"),)
+        return (("esc", "close"), *copies, ("t", "retry"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
@@ -193,5 +193,4 @@ class HostKeysDialog(Dialog):
 
 
 def dialog_for(prompts: PromptScheduler, question: Question) -> QuestionDialog:
-    """Returns the dialog for a question."""
     return UnknownHostKeyDialog(prompts, question) if question.kind == "host key" else SecretDialog(prompts, question)

@@ -16,7 +16,7 @@ from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
 from backends.model import Key, Kind, Snapshot
 from tui.actions.objects import is_connected, name_of
 from tui.details.container import container_name
-from tui.terminal.handover import HandoverEnd, discard_input, hand_over, hold, raw, window
+from tui.terminal.handover import HandoverEnd, discard_input, hand_over, raw, wait_for_enter, window
 from tui.text.clean import clean
 
 if TYPE_CHECKING:
@@ -28,24 +28,26 @@ EXIT_CODE_TIMEOUT = 3.0
 _RESET = "\x1b[?1047l\x1b7\x1b[r\x1b8\x1b[0m\x1b[?25h"
 #: Exit codes of a shell killed by a signal: 128 plus SIGHUP, SIGKILL or SIGTERM.
 _KILLED = frozenset({129, 137, 143})
-_MEANING = {126: "it cannot be executed", 127: "it was not found", 130: "interrupted", 137: "killed", 143: "ended"}
+_MEANING = {126: "not executable", 127: "not found", 130: "interrupted", 137: "killed", 143: "terminated"}
 
 
 def banner(app: DnetApp, title: str, command: str) -> str:
-    """Returns the line printed above the shell: the production or staging badge, where it runs, and how to return."""
+    """Returns the line printed above the shell: the production or staging badge, the shell's
+    target, and how to exit.
+    """
     session = app.session
     chip = {"production": "\x1b[1;97;41m PRODUCTION \x1b[0m ", "staging": "\x1b[30;43m STAGING \x1b[0m "}.get(
         session.mark, ""
     )
     if "NO_COLOR" in os.environ and chip:
         chip = f"\x1b[7m {session.mark.upper()} \x1b[0m "
-    return f"\r\n{chip}\x1b[1m{clean(title)}\x1b[0m  {clean(command)}   \x1b[2mexit or ctrl+] returns\x1b[0m\r\n"
+    return f"\r\n{chip}\x1b[1m{clean(title)}\x1b[0m  {clean(command)}   \x1b[2mexit or ctrl+] to return\x1b[0m\r\n"
 
 
 def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, node: bool = False) -> tuple[str, bool]:
-    """Returns the message shown after the shell, and whether it is an error.
+    """Returns the message that reports how a shell or command ended, and whether it is an error.
 
-    ``node`` means that it ran on a node rather than in a container.
+    ``title`` names where it ran; ``node`` means that this is a node rather than a container.
     """
     title = f"on {title}" if node else f"in {title}"
     if ending.problem:
@@ -53,21 +55,27 @@ def outcome(title: str, command: str, ending: HandoverEnd, code: int | None, *, 
     if ending.detached:
         # The engine does not stop a command whose terminal goes away. It was sent ctrl-c and ctrl-d, which not every
         # program exits on. sshd sends a hangup.
-        return f"left {command} {title}" + ("" if node else "; its command may still be running"), False
+        return f"detached from {command} {title}" + ("" if node else "; its command may still be running"), False
     if code is None:
         return f"{command} {title} ended", False
     meaning = f", {_MEANING[code]}" if code in _MEANING else ""
-    return f"{command} {title} ended, exit {code}{meaning}", False
+    return f"{command} {title} exited with code {code}{meaning}", False
 
 
 async def run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
-    """Starts the command, hands over the terminal until it exits or is detached, and reports the result.
+    """Runs an interactive shell or command in a container or on a node, giving it the terminal until it exits or the
+    user detaches.
 
-    Raises ``BackendError``, before any handover, if it cannot start (no shell in the image, or no longer running).
+    Raises ``BackendError`` if it cannot start, for example because the image has no shell or the container has stopped.
     """
     screen = app.main
     try:
         await _run_shell(app, key, request)
+    except _Cancelled:
+        screen.hint("cancelled")
+    except Exception:
+        screen.hint("")  # it is no longer opening
+        raise
     finally:
         if screen.typed_ahead.end():
             screen.hint("keys typed for the shell were dropped")
@@ -80,10 +88,7 @@ async def _run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
     title, node_id = _where(snapshot, key)
     tools_note = ""
     if request.tools is not None:
-        try:
-            image, tools_note = await _tools(app, node_id)
-        except _Cancelled:
-            return
+        image, tools_note = await _tools(app, node_id)
         title, request = f"the network of {title}", replace(request, tools=image)
     columns, rows = window(1)
     sized = replace(request, env=request.env or ("TERM=xterm-256color",), size=(columns, rows))
@@ -107,17 +112,18 @@ async def _run_shell(app: DnetApp, key: Key, request: ExecRequest) -> None:
         raise
     text, bad = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
     # Closing takes a moment, so do it in the background; the user may already open the next shell.
-    screen.start_task(_close_and_report(app, session, text, bad=bad), "shell")
+    screen.start_task(_close_and_report(app, session, text, bad=bad, failed=bool(code)), "shell")
 
 
 class _Cancelled(Exception):
-    """The user declined the helper container."""
+    """Raised when the user declines to start the helper container that a debug shell needs."""
 
 
 async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
-    """Returns the tools image for a debug shell (empty for the node's programs) and a description for the banner.
+    """Chooses where a debug shell gets its tools. Returns the image and a description for the banner.
 
-    Asks before starting a helper container, and raises ``_Cancelled`` if the user declines.
+    The image is empty if the node's own programs are used. Asks before starting a helper container, and raises
+    ``_Cancelled`` if the user declines.
     """
     from backends.inside.probes import PrivilegeMethod
     from backends.inside.tools import has_image
@@ -125,35 +131,41 @@ async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
 
     screen, image = app.main, app.composer.tools_image
     node = screen.cluster.snapshot.node_name(node_id) or "this machine"
-    screen.hint(f"looking how {node} is entered; esc cancels")
+    screen.hint(f"checking access to {node}; esc cancels")
     if image and await has_image(screen.cluster, node_id, image):
-        return image, f"tools of {image}"
+        return image, f"tools from {image}"
     if not await prepare_node_access(screen, (node_id,), optional=False):
         raise _Cancelled
     (access,) = await screen.cluster.inside.check_access((node_id,))
-    return "", f"tools of {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
+    return "", f"tools from {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"
 
 
-async def _close_and_report(app: DnetApp, session: ExecSession, text: str, *, bad: bool) -> None:
+async def _close_and_report(app: DnetApp, session: ExecSession, text: str, *, bad: bool, failed: bool) -> None:
     await session.close()
-    app.main.show_message(text, bad=bad)
+    if failed and not bad:
+        app.main.hint(text)  # without a check mark
+    else:
+        app.main.show_message(text, bad=bad)
 
 
 def _lost_notice(title: str, command: str, ending: HandoverEnd, code: int | None, key: Key) -> str:
-    """Returns the notice for a lost shell, shown on its own screen because the user may still be typing."""
+    """Returns the notice for a shell that ended unexpectedly.
+
+    The notice is shown before the app resumes, because the user may still be typing.
+    """
     text, _ = outcome(title, command, ending, code, node=key.kind is Kind.NODE)
-    hint = "the shell is gone; ctrl+] or enter returns"
+    hint = "the shell has ended; press ctrl+] or enter to return"
     return f"{_RESET}\r\n\x1b[7m {clean(text)} \x1b[0m\r\n\x1b[2m{hint}\x1b[0m\r\n"
 
 
 def _exit_notice(code: int | None) -> str:
-    """Returns the notice shown below the output of a finished command."""
-    ended = "ended" if code is None else f"ended, exit {code}"
-    return f"{_RESET}\r\n\x1b[2m{ended}; any key returns\x1b[0m\r\n"
+    """Returns the line printed below a finished command's output: its exit code, and how to return to the app."""
+    ended = "ended" if code is None else f"exited with code {code}"
+    return f"{_RESET}\r\n\x1b[2m{ended}; press any key to return\x1b[0m\r\n"
 
 
 def _where(snapshot: Snapshot, key: Key) -> tuple[str, str]:
-    """Returns a short title for the banner, such as ``db.1 on worker1``, and the node ID."""
+    """Returns a title for the shell's target, such as ``db.1 on worker1``, and the ID of the target's node."""
     node_id, name = "", name_of(snapshot, key)
     if key.kind is Kind.NODE:
         return name, key.id
@@ -182,7 +194,8 @@ async def _run_in_terminal(
     *,
     show_output: bool = False,
 ) -> tuple[HandoverEnd, int | None]:
-    """Hands over the terminal until the command exits or the user detaches.
+    """Connects the terminal to ``session`` until its command exits or the user detaches. Returns how it ended and its
+    exit code.
 
     If the shell ends unexpectedly (lost connection, killed container), waits for acknowledgement, since the user may
     still be typing. With ``show_output``, waits for a key so that the output can be read.
@@ -195,12 +208,12 @@ async def _run_in_terminal(
             os.write(1, greeting.encode("utf-8", "replace"))
             try:
                 typed = await app.main.typed_ahead.drain(app.enqueue_key)
-                ending, code = await conclude(session, await hand_over(session, typed=typed))
+                ending, code = await wait_for_exit_code(session, await hand_over(session, typed=typed))
                 killed = not show_output and not ending.detached and (code is None or code in _KILLED)
                 if ending.problem or killed:
-                    await hold(lost(ending, code), typed=ending.typing)
+                    await wait_for_enter(lost(ending, code), typed=ending.typing)
                 elif show_output and not ending.detached:
-                    await hold(_exit_notice(code), any_key=True)
+                    await wait_for_enter(_exit_notice(code), any_key=True)
                 discard_input()
             except Exception as error:
                 # Textual restores the terminal only if this block does not raise.
@@ -219,10 +232,10 @@ async def _run_in_terminal(
     return ending, code
 
 
-async def conclude(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
-    """Determines how a command ended, and its exit code.
+async def wait_for_exit_code(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverEnd, int | None]:
+    """Waits for the exit code of a command whose output has ended, and returns ``ending`` with that code.
 
-    End of output may also mean a lost connection; only the exit code tells them apart.
+    If no exit code arrives, the connection is presumed lost and the returned ``ending`` says so.
     """
     if ending.detached or ending.problem:
         return ending, None
@@ -230,6 +243,6 @@ async def conclude(session: ExecSession, ending: HandoverEnd) -> tuple[HandoverE
         async with asyncio.timeout(EXIT_CODE_TIMEOUT):
             return ending, await session.wait()
     except (Disconnected, TimedOut, Unreachable, TimeoutError):
-        return replace(ending, problem="no exit code came, and it may still be running there"), None
+        return replace(ending, problem="no exit code was received; it may still be running"), None
     except BackendError:
         return ending, None  # the container no longer exists, so neither does the command

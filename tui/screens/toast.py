@@ -15,12 +15,12 @@ from tui.text.fit import wrap
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
 
-#: Maximum text width in cells, and maximum rows.
+#: Usual text width in cells, and maximum rows per message.
 WIDTH, ROWS = 62, 8
 
 
 class Toast(Widget):
-    """Has a coloured bar instead of a border, since it takes no keys."""
+    """Pop-up that shows an error or warning in the lower right corner. It never takes the keyboard focus."""
 
     DEFAULT_CSS = """
     Toast { layer: toast; display: none; position: absolute; }
@@ -33,15 +33,34 @@ class Toast(Widget):
         self._tone = "err"
         self._since = -math.inf
         self.dismissed_text = ""
-        """The text that the last key press dismissed."""
+        """The toast message that the last key press dismissed; empty if it dismissed none."""
 
     @property
     def text(self) -> str:
-        """The text shown, or an empty string."""
+        """The current message, or an empty string."""
         return self._text
 
+    @property
+    def takes_escape(self) -> bool:
+        """Whether ``esc`` should only dismiss the toast. True if the key would otherwise discard text that the user has
+        typed.
+        """
+        if not self._text:
+            return False
+        screen = cast(ScreenUi, self.screen)
+        prompt, dialog = screen.prompt_pane.prompt, screen.dialog.content
+        if screen.command.is_open:
+            return bool(screen.command.text)
+        if prompt is not None:
+            return prompt.has_input
+        if dialog is not None and screen.dialog.active:
+            return dialog.fields > 0 or dialog.typing
+        return bool(screen.filter_input.text or screen.location.filter) or (
+            screen.page.typing and not screen.page.keeps_input
+        )
+
     def show_message(self, text: str, tone: str = "err") -> None:
-        """Replaces the text. Text set before the screen exists is shown once it does."""
+        """Replaces the message. A message set before the toast is mounted is shown after mounting."""
         self._text, self._tone = text, tone
         self.display = True
         if self.is_attached:
@@ -49,12 +68,14 @@ class Toast(Widget):
             self.fit()
 
     def add(self, text: str, tone: str = "err") -> None:
-        """Adds text to any unread text: errors first, then the newest."""
+        """Adds a message to those that the toast already shows. Errors come first, then the newest messages."""
         if not self._text:
             self.show_message(text, tone)
+        elif text in self._text:
+            self.show_message(self._text, "err" if tone == "err" else self._tone)
         elif self._tone == "err" != tone:
             self.show_message(f"{self._text}\n{text}")
-        elif text not in self._text:
+        else:
             self.show_message(f"{text}\n{self._text}", tone)
 
     @property
@@ -70,9 +91,10 @@ class Toast(Widget):
         self.display = False
 
     def dismiss_on_input(self, event: events.Event) -> None:
-        """Dismisses the toast on a key or paste, unless it has only just appeared."""
+        """Dismisses the toast on a key press or paste. A toast that has just appeared is dismissed only by ``esc``."""
         self.dismissed_text = ""
-        if self._text and self._clock.event_time(event) - self._since >= IDLE_TIME:
+        is_escape = isinstance(event, events.Key) and event.key == "escape"
+        if self._text and (is_escape or self._clock.event_time(event) - self._since >= IDLE_TIME):
             self.dismissed_text = self._text
             self.hide()
 
@@ -83,8 +105,10 @@ class Toast(Widget):
         screen = cast(ScreenUi, self.screen)
         width, height = screen.size
         height -= max(screen.command.rows_taken, screen.prompt_pane.rows_taken)
-        room = max(8, min(WIDTH, width - 6))
-        texts = wrap(self._text, room, limit=max(1, min(ROWS, height - 4)))
+        limit = max(1, min(ROWS * (self._text.count("\n") + 1), height - 4))
+        texts = wrap(self._text, max(8, min(WIDTH, width - 6)))
+        if len(texts) > limit:
+            texts = wrap(self._text, max(8, min(2 * WIDTH, width - 6)), limit=limit)
         cells = max(len(text) for text in texts) + 4
         self._rows = [(), *(((text, ""),) for text in texts), ()]
         self.styles.width = min(width, cells)

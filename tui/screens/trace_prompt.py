@@ -1,4 +1,4 @@
-"""Prompts for the other endpoint of a trace, suggesting those that the source is likely to call."""
+"""Prompts for the other endpoint of a trace, suggesting targets that the source is likely to connect to."""
 
 from __future__ import annotations
 
@@ -27,39 +27,45 @@ _MAX_SUGGESTIONS = 6
 
 @dataclass(frozen=True, slots=True)
 class TraceSuggestion:
-    """An endpoint as it would be typed, and why it is suggested."""
+    """A suggested trace endpoint, as input text, and the reason for suggesting it."""
 
     text: str
     why: str
 
 
 def suggest_targets(snapshot: Snapshot, key: Key) -> list[TraceSuggestion]:
-    """Returns likely targets: services named in the object's settings, then those that share a network with it."""
+    """Returns suggested targets for a network trace that starts at the object ``key``.
+
+    Services named in the object's environment variables come first, then those on a shared network, then the rest.
+    """
     index = relations(snapshot)
     service = _service_of(snapshot, key)
     if service is None:
         return [
-            TraceSuggestion(one.name, "service") for one in sorted(snapshot.services.values(), key=lambda one: one.name)
+            TraceSuggestion(candidate.name, "service")
+            for candidate in sorted(snapshot.services.values(), key=lambda candidate: candidate.name)
         ]
     suggestions = {
-        one.service.id: TraceSuggestion(_format_target(one.service, one.host.port), f"its {one.host.variable} names it")
-        for one in mentioned(service, snapshot)
+        candidate.service.id: TraceSuggestion(
+            _format_target(candidate.service, candidate.host.port), f"named in {candidate.host.variable}"
+        )
+        for candidate in mentioned(service, snapshot)
     }
     for peer in index.reaches(service):
         networks = listing([network.name for network in peer.networks])
-        suggestions.setdefault(peer.service.id, TraceSuggestion(_format_target(peer.service), f"on {networks} too"))
-    for other in sorted(snapshot.services.values(), key=lambda one: one.name):
+        suggestions.setdefault(peer.service.id, TraceSuggestion(_format_target(peer.service), f"also on {networks}"))
+    for other in sorted(snapshot.services.values(), key=lambda candidate: candidate.name):
         if other.id != service.id:
             suggestions.setdefault(other.id, TraceSuggestion(_format_target(other), "no network in common"))
     return list(suggestions.values())
 
 
 def suggest_sources(snapshot: Snapshot) -> list[TraceSuggestion]:
-    """Returns sources for testing a published port: nodes, which simulate external traffic, then services."""
+    """Returns suggested sources for a trace to a published port: nodes (as external clients), then services."""
     nodes = sorted(one.name for one in snapshot.nodes.values() if one.state == "ready")
     services = sorted(one.name for one in snapshot.services.values())
     return [
-        *(TraceSuggestion(name, "node, as the outside comes in") for name in nodes),
+        *(TraceSuggestion(name, "node (external client)") for name in nodes),
         *(TraceSuggestion(n, "service") for n in services),
     ]
 
@@ -77,10 +83,14 @@ def _service_of(snapshot: Snapshot, key: Key) -> Service | None:
 
 
 class TracePrompt(Prompt):
-    """``T``: traces from the selected row to a typed or chosen target. For a published port, asks for the source."""
+    """Asks for the target of a network trace from the selected object, or for the source of a trace to a published
+    port.
+    """
+
+    has_input = True
 
     def __init__(self, screen: ScreenUi, key: Key | None, port: str = "") -> None:
-        """Pass either ``key``, or ``port`` as a published port such as ``:8080``."""
+        """Pass either ``key``, the trace's source, or ``port``, a published port to trace to, such as ``:8080``."""
         self._screen, self._key, self._port = screen, key, port
         self._location = screen.location
         self._edit, self._at = LineEdit(), 0
@@ -106,7 +116,9 @@ class TracePrompt(Prompt):
 
     @property
     def _chosen(self) -> str:
-        """The endpoint that enter uses: the arrow-key selection, else the typed text, else the first suggestion."""
+        """The endpoint that Enter submits: the typed text, or the selected suggestion if the user has moved to one or
+        typed nothing.
+        """
         suggestions = self._suggestions()
         if self._edit.text and (self._at == 0 or not suggestions):
             return self._edit.text
@@ -116,7 +128,7 @@ class TracePrompt(Prompt):
         left, at, right = self._edit.parts
         label = "to    " if self._key is not None else "from  "
         field = line((label, "muted"), (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold"))
-        hint = "a name, name:port, :published or any address" if self._key else "a node, service or container"
+        hint = "NAME[:PORT], :PUBLISHED_PORT or an address" if self._key else "a node, service or container"
         result = self._resolve() if self._edit.text else hint
         tone = "warn" if self._edit.text else "muted"
         out = [cut_line(line(field, "   ", (result if isinstance(result, str) else "", tone)), cells)]
@@ -133,7 +145,7 @@ class TracePrompt(Prompt):
         return out
 
     def _resolve(self) -> Location | str:
-        """Returns the location that enter opens, or an error message."""
+        """Returns the trace page's location for the chosen endpoint, or an error message if it is invalid."""
         if self._key is None:
             source = find(self._snapshot, self._chosen, KINDS)
             return source if isinstance(source, str) else Location("trace", (source,), argument=self._port)
@@ -147,7 +159,7 @@ class TracePrompt(Prompt):
         return Location("trace", scope_with(self._location, self._key), argument=self._chosen)
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "trace"), ("↓ ↑", "choose"), ("tab", "takes it, to add a port"))
+        return (("enter", "trace"), ("↓ ↑", "select"), ("tab", "accept and add a port"))
 
     def paste(self, text: str) -> None:
         self._edit = self._edit.insert(text.strip())

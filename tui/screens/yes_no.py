@@ -12,7 +12,9 @@ from tui.text.span import Line, line
 
 
 class YesNo(Prompt):
-    """Uses the dialog keys: ``y`` is yes, ``n`` and ``esc`` are no, ``enter`` presses the focused button."""
+    """Inline yes/no prompt. As in dialogs, ``y`` confirms, ``n`` and ``esc`` decline, and ``enter`` presses the focused
+    button.
+    """
 
     labels = ("Cancel", "Yes")
 
@@ -33,7 +35,7 @@ class YesNo(Prompt):
         return self._title
 
     def body(self, cells: int) -> Sequence[Line]:
-        """Rows above the buttons."""
+        """Returns the lines of the message, shown above the buttons."""
         return [((row, ""),) for text in self._messages for row in wrap(text, cells, limit=4)]
 
     def rows(self, cells: int) -> Sequence[Line]:
@@ -44,7 +46,7 @@ class YesNo(Prompt):
         return [*self.body(cells)[: max(1, self._screen.size.height - 6)], buttons]
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("y", self._confirm_label), ("tab", "moves"))
+        return (("y", self._confirm_label), ("tab", "next"))
 
     def on_dismiss(self) -> None:
         self._on_answer(False)
@@ -58,7 +60,7 @@ class YesNo(Prompt):
             answer_key(self._screen, key, self._confirm_label, self.answer)
 
     def answer(self, yes: bool) -> None:
-        """Closes the prompt and reports the answer."""
+        """Closes the prompt and passes the user's answer to the callback."""
         if self._screen.prompt_pane.prompt is self:
             self._screen.prompt_pane.close()
             self._on_answer(yes)

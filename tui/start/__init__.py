@@ -1,1 +1,1 @@
-"""Start-up, from the command line to the running app: skeleton, first paint, takeover."""
+"""Start-up sequence: draws a placeholder screen, paints the first data without Textual, then starts the app."""

@@ -1,7 +1,7 @@
-"""The first paint: a list or the Overview, rendered without Textual. Pure.
+"""Pure rendering of the first screen with data (a list or the Overview), before Textual is loaded.
 
-It has the same cells that the app renders from the same snapshot, except for key hints and events;
-``tests/tui/test_first_picture.py`` compares the two.
+The output is identical to what the app renders from the same snapshot, except for key hints and events;
+``tests/tui/test_first_paint.py`` compares the two.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tui.widgets.table_layout import TableLayout, TableLook
 
 
 class _PaneRow(Struct, frozen=True):
-    """Row of a pane, as ``exact_line`` takes it."""
+    """One line of a pane: its text, background style and optional scrollbar cell."""
 
     line: Line = ()
     base: str = ""
@@ -41,7 +41,7 @@ def render_first_paint(
     size: tuple[int, int],
     palette: Palette,
 ) -> str:
-    """Renders the whole screen as a frame for ``ScreenMemory``."""
+    """Returns the ANSI escape sequences that draw the first screen with data, before Textual is loaded."""
     width, height = size
     shape = layout(width, height)
     head = header(ctx, banner, Tally().count(ctx.snapshot, ctx.now), width)
@@ -52,7 +52,7 @@ def render_first_paint(
     areas, panes = _page(spec, location, ctx, shape, width, height - top - 1)
     # Where two panes overlap, the later one wins: the Overview's rule covers the header of its list.
     rows = {(y, 0): (row, width) for y, row in enumerate(bars)}
-    rows[height - 1, 0] = (_PaneRow(((" loading; you can type already", "muted"),), "on_surf"), width)
+    rows[height - 1, 0] = (_PaneRow(((" loading; you can start typing", "muted"),), "on_surf"), width)
     for name, area in sorted(areas.items(), key=lambda pane: pane[0] == "rule"):
         filled = iter(panes.get(name, ()))
         rows |= {(top + area.y + y, area.x): (next(filled, _PaneRow()), area.width) for y in range(area.height)}
@@ -67,12 +67,18 @@ def render_first_paint(
 def _page(
     spec: TableSpec[Any], location: Location, ctx: RenderContext, shape: Layout, width: int, height: int
 ) -> tuple[dict[str, Area], dict[str, list[_PaneRow]]]:
-    """Areas and rows of the panes, by their ids."""
+    """Lays out and renders the page's panes. Returns two mappings by pane ID: their areas and their rows."""
     table = TableLayout(spec, location)
     delta = table.model.set(ctx)
     rows, cursor = table.model.rows, table.model.cursor
+    summary: tuple[Line, ...] = ()
     if location.view == "overview":
-        areas = overview_areas(width, height, lines_needed(spec, rows.values(), ctx, width), shape)
+        from tui.details.overview.overview import overview
+
+        findings = lines_needed(spec, rows.values(), ctx, width)
+        body = overview_areas(width, height, findings, shape).get("body")
+        summary = overview(ctx, width, body.height) if body else ()
+        areas = overview_areas(width, height, findings, shape, len(summary))
         counts = titles.findings(len(rows), len(rows))
     else:
         areas = list_areas(width, height, shape, shape.events, spec.detail is not None)
@@ -95,9 +101,7 @@ def _page(
     if "events" in areas:
         panes["events-rule"] = _rule(titles.events(areas["events"].height), areas["events-rule"])
     if "body" in areas:
-        from tui.details.overview.overview import overview
-
-        panes["body"] = [_PaneRow(line) for line in overview(ctx, width, areas["body"].height)]
+        panes["body"] = [_PaneRow(line) for line in summary]
     if "detail" in areas and spec.detail is not None:
         detail = spec.detail(rows[cursor], ctx, max(10, areas["detail"].width - 3)) if cursor else Detail("", ())
         panes["detail-rule"] = _rule(((detail.title, ""),) if detail.title else (), areas["detail-rule"])

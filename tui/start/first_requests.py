@@ -1,4 +1,4 @@
-"""The requests for the first paint, sent before anything heavy is imported."""
+"""Sends the engine requests for the first paint before the slow imports begin."""
 
 from __future__ import annotations
 
@@ -33,14 +33,15 @@ _EXTRA_KINDS = {
 
 
 def first_kinds(view: str) -> set[str]:
-    """Returns the kinds that a view's first paint needs, as ``backends.engine.listings`` names them."""
+    """Returns the kinds of Docker object, such as ``service``, needed to draw ``view`` at start-up."""
     return {"node", "service", "network"} | (_EXTRA_KINDS.get(view, {view.removesuffix("s")}) & LISTINGS.keys())
 
 
 def send_first_requests(options: StartOptions, kinds: set[str] | None = None) -> FirstRequests | None:
-    """Prefetches ``kinds``, by default those of the start view.
+    """Sends the Engine API requests for the first screen, without waiting for the responses.
 
-    Returns ``None`` unless the engine is on a unix socket.
+    ``kinds`` are the kinds of object to list, by default those that the start view needs. Returns ``None`` unless the
+    engine is on a Unix socket.
     """
     if options.demo or options.scene:
         return None

@@ -1,4 +1,4 @@
-"""Start-up before Textual runs: does the first paint as soon as the engine responds, and buffers typed keys."""
+"""Start-up before Textual runs: paints the first screen as soon as the engine responds, and buffers typed keys."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.contexts import EndpointSpec
 from backends.engine.prefetch import Prefetch
 from backends.first_snapshot import first_snapshot
 from backends.model import Kind, Snapshot
-from backends.state.projects import is_plain
+from backends.state.projects import is_standalone
 from tui.cli import StartOptions
 from tui.config import Settings, keymap_of, load_user_config
 from tui.locations import Location
@@ -38,8 +38,11 @@ _GRACE = 0.05
 _MIN_SIZE = (40, 10)
 
 
-class Opening:
-    """State that the app takes over: the settings, the painted cells, their snapshot and the typed keys."""
+class Startup:
+    """Runs start-up until Textual is loaded, and holds what the app takes over.
+
+    That is the settings, the screen painted so far and its snapshot, and any keys typed in the meantime.
+    """
 
     def __init__(self, options: StartOptions, skeleton: Skeleton, requests: FirstRequests | None) -> None:
         self._options, self.skeleton, self.requests = options, skeleton, requests
@@ -51,14 +54,17 @@ class Opening:
         self.memory = ScreenMemory(erases_in_colour(os.environ))
         self.size = (0, 0)
         self.snapshot: Snapshot | None = None
-        """The snapshot of the first paint, if there was one."""
+        """The cluster snapshot that was drawn before Textual loaded; ``None`` if no data was drawn."""
         self.typed_blind = False
-        """Whether a key was typed before the first paint."""
+        """Whether a key was typed before any cluster data was on the screen."""
         self.error: Exception | None = None
-        """Exception raised during the first paint, for the log. The app survives errors in a list, and reports them."""
+        """Exception raised while drawing the first screen with data.
+
+        It is only logged, because the app reports failed requests for Docker objects itself.
+        """
 
     def load(self) -> None:
-        """Imports the app, doing the first paint before or between the import steps."""
+        """Imports the app's modules in stages, and paints the first screen as soon as its data is available."""
         prepare(self.choice, os.environ)
         due = self.requests if page_id(self.start) in ("list", "overview") and self.start.view != "events" else None
         for module in IMPORT_STEPS:
@@ -84,9 +90,9 @@ class Opening:
 
             keys = remapped(keymap_of(config)[0])
         ctx = RenderContext(snapshot, time.time(), ascii=self.ascii, keys=keys, ssh_enabled=config.ssh)
-        spec = table_of(location, columns=config.columns, plain=is_plain(snapshot))
+        spec = table_of(location, columns=config.columns, plain=is_standalone(snapshot))
         banner = banner_of(engine, config, self._options)
-        self.memory.note(render_first_paint(spec, location, ctx, banner, self.size, palette(self.choice)), height)
+        self.memory.add_frame(render_first_paint(spec, location, ctx, banner, self.size, palette(self.choice)), height)
         frame = self.memory.changes()
         self.keyboard.buffer_pending()
         self.snapshot, self.typed_blind = snapshot, bool(self.keyboard.buffered)

@@ -1,4 +1,4 @@
-"""Combines options and configuration, for both the first paint and the app."""
+"""Combines the command-line options and the configuration file into display settings."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def choose_theme(theme: str, config: Settings, options: StartOptions) -> ColorMo
 
 
 def banner_of(spec: EndpointSpec, config: Settings, options: StartOptions) -> Banner:
-    """Returns an engine's name, mark and read-only guard for the header."""
+    """Returns an engine's name, environment label and read-only state for the header."""
     marks = config.marks(spec)
     return Banner(
         marks.label or spec.context, spec.url, marks.mark, config.effective_readonly(options.readonly or marks.readonly)

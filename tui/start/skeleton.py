@@ -1,7 +1,7 @@
 """Draws an outline of the start view with plain escape codes, while the heavy modules are imported.
 
-Uses only a little of the standard library. The app paints over it; :meth:`Skeleton.restore` returns the terminal to its
-original state, whatever happens in between.
+This module keeps its own imports to a minimum. The app paints over the outline. :meth:`Skeleton.restore` returns the
+terminal to its original state, even if start-up fails.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _ANSI = {
 
 
 class Skeleton:
-    """The outline drawn before the app starts, and the terminal's original state."""
+    """Draws a placeholder screen while the app loads, and restores the terminal's original state on exit."""
 
     def __init__(self, options: StartOptions) -> None:
         self._options = options
@@ -51,7 +51,7 @@ class Skeleton:
         self._shown = False
 
     def show(self) -> None:
-        """Enters the alternate screen, draws the outline, and turns off echo."""
+        """Switches to the terminal's alternate screen, draws the placeholder screen, and turns off echo."""
         self._disable_echo()
         environ = dict(os.environ)
         text = frame(self._options, *terminal_size(), environ, read_appearance(environ))
@@ -89,7 +89,7 @@ class Skeleton:
             self.attributes = None
 
     def mark_left(self) -> None:
-        """Records that the app has left the alternate screen itself."""
+        """Records that the app has already left the terminal's alternate screen, so ``restore`` need not."""
         self._shown = False
 
     def _disable_echo(self) -> None:
@@ -108,7 +108,7 @@ class Skeleton:
 
 
 def terminal_size() -> tuple[int, int]:
-    """Columns and rows."""
+    """Returns the terminal's (columns, rows)."""
     try:
         size = os.get_terminal_size(1)
     except OSError:
@@ -128,9 +128,9 @@ def write(text: str) -> None:
 
 
 def read_appearance(environ: dict[str, str]) -> dict[str, str]:
-    """Reads ``theme``, ``color`` and ``ascii`` from the top-level lines of the config file, without a TOML parser.
+    """Extracts ``theme``, ``color`` and ``ascii`` from the top-level lines of the config file, without a TOML parser.
 
-    The app reads the file properly; a wrong guess here only causes one flash.
+    The app parses the file fully later, so a wrong value here only causes a brief flicker.
     """
     values: dict[str, str] = {}
     try:
@@ -150,9 +150,9 @@ def read_appearance(environ: dict[str, str]) -> dict[str, str]:
 def frame(
     options: StartOptions, width: int, height: int, environ: dict[str, str], config: dict[str, str] | None = None
 ) -> str:
-    """Returns the escape codes that draw the outline in ``width`` x ``height`` cells.
+    """Returns the escape codes that draw the start-up placeholder screen in ``width`` x ``height`` cells.
 
-    ``config`` comes from ``read_appearance``.
+    ``config`` holds the appearance settings from ``read_appearance``.
     """
     config = config or {}
     ink = _SgrStyler(options, environ, config)
@@ -172,15 +172,17 @@ def frame(
     line = 2
     if roomy:
         out.append(_row(2, width, ink("surf", "muted")))
-        out.append(" ")
         for _, key, word, active in tabs.tab_labels(view, width):
             if active:
                 out += [ink("accent", "onaccent", bold=True), f" {key} {word} "]
             else:
-                gap = "" if word == "…" else " "
-                word = cut if word == "…" else word
-                out += [ink("surf", "faint"), f" {key}", ink("surf", "muted"), f"{gap}{word} "]
-            if width >= 120:
+                out += [
+                    ink("surf", "faint"),
+                    f" {key}",
+                    ink("surf", "muted"),
+                    f" {word.replace('…', cut)}" + " " * (key != "0"),
+                ]
+            if width >= 120 and key != "0":
                 out += [ink("surf", "muted"), " "]
         line = 3
     name = tabs.title(view)
@@ -197,14 +199,14 @@ def frame(
 
 
 def _context(options: StartOptions, environ: dict[str, str]) -> list[tuple[str, str]]:
-    """Names the engine without reading a file."""
+    """Returns the header text that names the engine being contacted, as (text, colour name) pairs."""
     if options.demo:
         return [(" DEMO ", "accent"), (" demo", "strong")]
     where = options.context or environ.get("DOCKER_CONTEXT", "")
     if options.host or where:
-        return [("asking ", "muted"), (_safe(options.host or where), "text")]
+        return [("contacting ", "muted"), (_safe(options.host or where), "text")]
     host = environ.get("DOCKER_HOST", "")
-    return [("asking ", "muted"), (_safe(host) or "the engine", "text")]
+    return [("contacting ", "muted"), (_safe(host) or "the engine", "text")]
 
 
 def _safe(text: str) -> str:
@@ -212,12 +214,15 @@ def _safe(text: str) -> str:
 
 
 def _row(number: int, width: int, style: str) -> str:
-    """A whole row in one background."""
+    """Returns the escape codes that fill a row with one background colour."""
     return f"\x1b[{number};1H{style}{' ' * width}\x1b[{number};1H"
 
 
 def _ascii(options: StartOptions, environ: dict[str, str], config: str = "") -> bool:
-    """Does the same as ``tui.look.tokens.wants_ascii``; a test compares them."""
+    """Returns whether to draw only ASCII characters.
+
+    Duplicates ``tui.look.tokens.wants_ascii``, which is slow to import; a test checks that they agree.
+    """
     if config.lower() in ("no", "false", "0", "off") and not options.ascii:
         return False
     if options.ascii or config.lower() in ("yes", "true", "1", "on"):
@@ -230,7 +235,7 @@ def _ascii(options: StartOptions, environ: dict[str, str], config: str = "") -> 
 
 
 class _SgrStyler:
-    """Colours as SGR codes, in what the terminal can show."""
+    """Converts colour names to ANSI escape codes (SGR) for the terminal's colour depth."""
 
     def __init__(self, options: StartOptions, environ: dict[str, str], config: dict[str, str]) -> None:
         theme = options.theme or config.get("theme", "")

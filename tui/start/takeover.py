@@ -1,4 +1,4 @@
-"""Hands the terminal from the first paint to the app, without flicker and with the keys typed in the meantime."""
+"""Hands the terminal from the first paint to the app without flicker, and replays the keys typed in the meantime."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.api import Cluster
 from tui.config import SLOW_RATE
 from tui.frame.driver import FrameDriver
 from tui.screens.painting import is_busy, paint_all
-from tui.start.opening import Opening
+from tui.start.opening import Startup
 
 if TYPE_CHECKING:
     from tui.screens.main import MainScreen
@@ -25,19 +25,20 @@ _FEED_POLLS = 5000
 
 
 class Takeover:
-    """Lasts until the keys typed so far are handled.
+    """Hands the terminal from the screen painted during start-up to the Textual app.
 
-    Until then the app shows the snapshot of the first paint, since those keys refer to its rows.
+    Until the keys typed during start-up are handled, the app shows the start-up snapshot, since those keys refer to its
+    rows.
     """
 
-    def __init__(self, opening: Opening) -> None:
+    def __init__(self, opening: Startup) -> None:
         self._opening = opening
         self.snapshot, opening.snapshot = opening.snapshot, None  # not kept beyond the takeover
         self.keys: deque[Event] = deque()
         """Queued keys and pastes."""
 
     async def catch_up(self, cluster: Cluster) -> None:
-        """Starts the cluster and waits until it has listed everything in the first paint, or has a problem."""
+        """Connects to the cluster and waits briefly until it has loaded the objects shown at start-up."""
         if self.snapshot is not None:
             await cluster.start()
             await _until(lambda: self._caught_up(cluster))
@@ -47,7 +48,7 @@ class Takeover:
         return self.snapshot is None or bool(live.link.problem) or self.snapshot.listed.keys() <= live.listed.keys()
 
     def prepare(self, driver: FrameDriver) -> None:
-        """Gives the driver the cells on the terminal and the input so far, before it starts."""
+        """Gives the terminal driver the screen contents and keyboard input from start-up. Call before it starts."""
         self._driver = driver
         driver.memory, driver.keyboard = self._opening.memory, self._opening.keyboard
         driver.held = True
@@ -55,7 +56,7 @@ class Takeover:
             driver.rate = SLOW_RATE
 
     async def run(self, screen: MainScreen) -> None:
-        """Shows the app's own screen once it is complete, then replays the keys one by one."""
+        """Shows the app's screen once it is fully rendered, then replays the buffered keys one by one."""
         opening, driver = self._opening, self._driver
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
         driver.attrs_before = opening.skeleton.attributes

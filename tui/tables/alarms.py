@@ -22,15 +22,15 @@ _RULES_TABLE_WIDTH = 90
 
 
 def _state(alarm: Alarm, alarms: Alarms, now: float) -> Line:
-    if alarm.over is not None:
-        return ((f"{sym('ended')} over", "muted"),)
+    if alarm.resolved_at is not None:
+        return ((f"{sym('ended')} resolved", "muted"),)
     if alarms.is_muted(alarm, now):
         return ((f"{sym('paused')} muted", "muted"),)
     return ((f"{sym('fail' if alarm.severity == 'err' else 'look')} open", alarm.severity),)
 
 
 def _fired_text(alarm: Alarm, now: float) -> str:
-    return "before" if alarm.preexisting else clock(alarm.fired_at or alarm.since, now)
+    return "earlier" if alarm.preexisting else clock(alarm.fired_at or alarm.since, now)
 
 
 def _condition(rule: Rule) -> str:
@@ -42,50 +42,55 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
     rule = alarms.rule_of(alarm)
     if alarm.fired_at is not None:
         fired = f"{clock(alarm.fired_at, ctx.now)}, once" + (
-            f"; it came {times(alarm.times)}" if alarm.times > 1 else ""
+            f"; occurred {times(alarm.times)}" if alarm.times > 1 else ""
         )
     else:
-        fired = "no: it was there before anybody looked" if alarm.preexisting else "no: it is muted"
+        fired = "before dnet-tui started" if alarm.preexisting else "no (muted)"
     failed = alarms.failures.get(alarm.id, "")
-    elapsed = "more than " * alarm.start_unknown + duration((alarm.over or ctx.now) - alarm.since)
+    elapsed = "more than " * alarm.start_unknown + duration((alarm.resolved_at or ctx.now) - alarm.since)
     sheet = Sheet(ctx, cells)
-    sheet.fact("state", _state(alarm, alarms, ctx.now), f", {'for' if alarm.over is None else 'after'} {elapsed}")
+    sheet.fact(
+        "state", _state(alarm, alarms, ctx.now), f", {'for' if alarm.resolved_at is None else 'after'} {elapsed}"
+    )
     sheet.fact("rule", rule.id, (f"   {_condition(rule)}", "muted"))
     if not rule.channels:
-        fired = "no: its rule only lists it"
-    sheet.fact("rang", fired)
-    sheet.head("Why")
+        fired = "no (its rule sends no notifications)"
+    sheet.fact("fired", fired)
+    sheet.head("Reason")
     sheet.verbatim(alarm.why)
     sheet.verbatim(alarm.error, alarm.severity)
     if alarm.fired_at is not None:
-        sheet.head("How you were told")
+        sheet.head("Notified by")
         for channel in rule.channels:
             bad = failed if channel == "command" else ""
             sheet.fact(channel, (f"{sym('fail')} {bad}", "err") if bad else (sym("check"), "ok"))
-    sheet.head("Mute", line((ctx.hint("m"), "strong bold"), (" mutes", "muted")))
+    sheet.head("Mute", line((ctx.hint("m"), "strong bold"), (" mute", "muted")))
     if (until := alarms.mutes.get(alarm.id, 0.0)) > ctx.now:
-        sheet.text(f"It is muted until {clock(until, ctx.now)}.")
+        sheet.text(f"Muted until {clock(until, ctx.now)}.")
     sheet.text(("Muted alarms stay in this list and make no sound.", "muted"))
-    sheet.head("In your configuration")
+    sheet.head("Configuration")
     sheet.text((folders.abbreviate(folders.config_file()), "muted"))
-    channels = ", ".join(f'"{way}"' for way in rule.channels)
+    channels = ", ".join(f'"{channel_name}"' for channel_name in rule.channels)
     wait = [f'for = "{rule.wait:.0f}s"'] if rule.check else []
-    for text in (f"[alarms.{rule.id}]", *wait, f"tell = [{channels}]"):
+    for text in (f"[alarms.{rule.id}]", *wait, f"notify = [{channels}]"):
         sheet.text(text)
     command = command_line("dnet-tui check", rule.check) if rule.check else ""
     if command:
-        sheet.head("For your monitoring", line((ctx.hint("c"), "strong bold"), (" copies", "muted")))
+        sheet.head("For external monitoring", line((ctx.hint("c"), "strong bold"), (" copy", "muted")))
         sheet.text(command)
     compact = (
         *wrap_line(line(alarm.why, (f"   {alarm.error}" if alarm.error else "", "muted")), cells)[:4],
         one_row("rule", f"{rule.id}: {_condition(rule)}", cells=cells),
-        one_row("rang", fired, cells=cells),
+        one_row("fired", fired, cells=cells),
     )
     return Detail(alarm.name, sheet.lines, compact, command)
 
 
 def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
-    """Renders all rules as a table with their channels or, if too narrow, as names and delays."""
+    """Renders the alarm rules as a table with their notification channels.
+
+    In a narrow pane, shows only each rule's name and how long its condition must last.
+    """
     if cells < _RULES_TABLE_WIDTH:
         short: list[Line] = [()]
         for rule in alarms.rules:
@@ -99,7 +104,7 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
     rows: list[list[Line]] = []
     for rule in alarms.rules:
         tone = "faint" if rule.is_off else "muted"
-        channel_marks = [((sym("check"), "") if way in rule.channels else ("·", "faint"),) for way in CHANNELS]
+        channel_marks = [((sym("check"), "") if channel in rule.channels else ("·", "faint"),) for channel in CHANNELS]
         off: list[Line] = [((f"{sym('paused')} off", "faint"),), (), (), ()]
         rows.append(
             [
@@ -109,25 +114,25 @@ def rules_lines(alarms: Alarms, cells: int) -> list[Line]:
                 ((str(fired.count(rule.id)), tone),),
             ]
         )
-    heads = ["RULE", "RINGS WHEN", *(way.upper() for way in CHANNELS), "RANG"]
-    legend = (("message", "until a key"), ("terminal", "notifies you"), ("command", "yours, gets it as JSON"))
-    return [*grid(heads, rows, cells, "llllllr"), BLANK, spaced(*(labelled(way, text) for way, text in legend))]
+    heads = ["RULE", "CONDITION", *(channel.upper() for channel in CHANNELS), "FIRED"]
+    legend = (("message", "until a key press"), ("terminal", "notification"), ("command", "receives the alarm as JSON"))
+    return [*grid(heads, rows, cells, "llllllr"), BLANK, spaced(*(labelled(channel, text) for channel, text in legend))]
 
 
 def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
-    """Builds the alarms table for a session."""
+    """Returns the definition of the alarms table. ``alarms`` returns the session's current alarms."""
     return TableSpec(
         id="alarms",
         title="Alarms",
         kind=None,
         rows=lambda _, __: alarms().listed,
-        key=lambda a: Key(Kind.ENGINE, f"alarm/{a.rule}/{a.about}/{a.since}"),
+        key=lambda a: Key(Kind.ENGINE, f"alarm/{a.rule}/{a.subject_id}/{a.since}"),
         subject=lambda a: a.key,
         affected=lambda _, __, ___: (),
         columns=(
             Column(
                 "rang",
-                "RANG",
+                "FIRED",
                 12,
                 lambda a, m: muted(_fired_text(a, m.now)),
                 lambda a, m: a.fired_at or a.since,
@@ -139,36 +144,36 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
             Column(
                 "state",
                 "STATE",
-                7,
+                10,
                 lambda a, m: _state(a, alarms(), m.now),
                 lambda a, m: plain(_state(a, alarms(), m.now))[2:],
                 keep=True,
                 sort_key="S",
             ),
-            text_column("what", "WHAT", 20, lambda a, m: a.name, cut="m", keep=True, sort_key="N", narrow=16),
-            text_column("why", "WHY", 0, lambda a, m: a.why, cut="w", keep=True),
+            text_column("what", "NAME", 20, lambda a, m: a.name, cut="m", keep=True, sort_key="N", narrow=16),
+            text_column("why", "REASON", 0, lambda a, m: a.why, cut="w", keep=True),
             Column(
                 "for",
                 "FOR",
                 4,
-                lambda a, m: muted(">" * a.start_unknown + span((a.over or m.now) - a.since)),
-                lambda a, m: (a.over or m.now) - a.since,
+                lambda a, m: muted(">" * a.start_unknown + span((a.resolved_at or m.now) - a.since)),
+                lambda a, m: (a.resolved_at or m.now) - a.since,
                 align="r",
                 keep=True,
             ),
         ),
         order=("rang",),
-        follows=True,
+        cursor_stays_on_top=True,
         filters={
             "state": lambda a, m: plain(_state(a, alarms(), m.now))[2:],
             "rule": lambda a, m: a.rule,
             "name": lambda a, m: a.name,
         },
         haystack=lambda a, m: f"{a.name}\n{a.rule}\n{a.why}\n{a.error}",
-        fault=lambda a, m: a.over is None,
-        style=lambda a, m: "muted" if a.over is not None else "",
+        fault=lambda a, m: a.resolved_at is None,
+        style=lambda a, m: "muted" if a.resolved_at is not None else "",
         detail=lambda a, m, cells: _detail(a, alarms(), m, cells),
-        empty=("Nothing has rung.", "Alarms ring while dnet-tui runs, whatever page is open."),
+        empty=("No alarms.", "Alarms fire while dnet-tui is running, on any page."),
     )
 
 

@@ -1,4 +1,4 @@
-"""The packet capture table: source, destination, delivery status, capture points and first bytes."""
+"""The packet capture table: each packet's source, destination and first bytes, and whether it arrived."""
 
 from __future__ import annotations
 
@@ -32,12 +32,11 @@ _MAX_PAIRS = 3
 
 
 def _key(number: int) -> Key:
-    """Key of the row of a packet."""
     return Key(Kind.ENGINE, f"packet/{number}")
 
 
 def time_of(packet: Packet, now: float) -> str:
-    """``14:32:08.031``."""
+    """Formats a packet's time: ``14:32:08.031``."""
     return f"{clock(packet.time, now)}.{int(packet.time * 1000) % 1000:03d}"
 
 
@@ -54,7 +53,7 @@ def _delivery(packet: Packet) -> Span:
 
 
 def format_endpoint(address: str, port: int) -> str:
-    """``web.1:80``."""
+    """Formats an address and port: ``web.1:80``."""
     if not port:
         return address
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
@@ -63,16 +62,16 @@ def format_endpoint(address: str, port: int) -> str:
 def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) -> Detail:
     head, connections = packet.head, capture.packet_log
     sheet = Sheet(ctx, cells)
-    what = line(packet.what, f"  {packet.text}" if packet.text else "")
+    description = line(packet.what, f"  {packet.text}" if packet.text else "")
     source, target = format_endpoint(head.source, head.source_port), format_endpoint(head.target, head.target_port)
-    sheet.fact("what", what)
+    sheet.fact("type", description)
     sheet.fact("from", packet.source, (f"  {source}", "muted"))
     if packet.data:
         sheet.fact("to", packet.target, (f"  {target}", "muted"))
         sheet.fact("size", f"{number(head.size)} bytes", f", {number(head.length)} of them {head.protocol} data")
-        sheet.head("Caught")
-    ends = [("leaving", packet.left_at), ("arriving", packet.came_to)]
-    for label, id in ends if packet.left_at != packet.came_to else [("within", packet.left_at)]:
+        sheet.head("Captured")
+    ends = [("leaving", packet.sender_id), ("arriving", packet.receiver_id)]
+    for label, id in ends if packet.sender_id != packet.receiver_id else [("within", packet.sender_id)]:
         if id:
             node = ctx.snapshot.node_name(capture.nodes.get(id, ""))
             sheet.fact(
@@ -82,16 +81,16 @@ def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) ->
                 (f"  on {node}" * bool(node), "muted"),
             )
     if packet.arrived in ("lost", "missed"):
-        why = "nothing within 2 s" if packet.arrived == "lost" else "maybe: packets were missed there"
+        why = "not seen within 2 s" if packet.arrived == "lost" else "the capture dropped packets there"
         sheet.fact("arriving", _delivery(packet), f", {why}")
     rows = _bytes(packet.data, 12 if cells < 70 else 16)
     if rows:
-        sheet.head(f"Its first {len(packet.data)} bytes" if len(packet.data) < head.size else "Its bytes")
+        sheet.head(f"First {len(packet.data)} bytes" if len(packet.data) < head.size else "Bytes")
         sheet.rows += rows
     between = f"{packet.source} {source}   {sym('to')}   {packet.target} {target}"
-    facts = one_row("what", what, cells=cells), one_row("between", between, cells=cells)
+    facts = one_row("type", description, cells=cells), one_row("between", between, cells=cells)
     compact = (*facts, *_bytes(packet.data, 16)[:4])
-    title = f"Packet of {time_of(packet, ctx.now)}" if packet.data else "Missed packets"
+    title = f"Packet at {time_of(packet, ctx.now)}" if packet.data else "Missed packets"
     return Detail(title, sheet.lines, compact, _command(capture, ctx.snapshot))
 
 
@@ -107,26 +106,26 @@ def _bytes(data: bytes, width: int) -> list[Line]:
 
 
 def _command(capture: Capture, snapshot: Snapshot) -> str:
-    """Returns the headless command for the same capture."""
+    """Returns the ``dnet-tui capture`` command line that runs the same packet capture."""
     names = (short_name(snapshot, key) for key in capture.keys)
     return command_line("dnet-tui capture", *names, *str(capture.options).split(), "-w", "capture.pcap")
 
 
 def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders problems, the capture points and the output file."""
+    """Renders the lines below the packet list: problems, packet counts per container, and the pcap file."""
     if capture is None:
         return ()
     connections, rows = capture.packet_log, list[Line]()
     for (source, target), lost in connections.lost.most_common(_MAX_PAIRS):
         if lost > 1:
-            text = f"{source} does not reach {target}: the last {number(lost)} packets were lost"
+            text = f"{source} cannot reach {target}: the last {number(lost)} packets were lost"
             rows.append(line((f"{sym('fail')} ", "err"), text))
     for id, problem in capture.problems.items():
         name = connections.containers.get(id) or ctx.snapshot.node_name(id) or "this machine"
         rows.append(line((f"{sym('look')} ", "warn"), f"{name}: {problem.removeprefix(f'{name}: ')}"))
     if cells >= _NARROW:
         rows.insert(0, BLANK)
-        rows.append(line((f"{'Caught at':<24}{'NODE':<16}{'PACKETS':>9}{'MISSED':>9}", "faint")))
+        rows.append(line((f"{'Captured at':<24}{'NODE':<16}{'PACKETS':>9}{'MISSED':>9}", "faint")))
         for id, name in connections.containers.items():
             node = ctx.snapshot.node_name(capture.nodes[id])
             missed = connections.missed[id]
@@ -135,7 +134,11 @@ def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence
             )
             rows.append(line(f"{name[:22]:<24}", (f"{node[:14]:<16}", "muted"), counts))
     elif missed := sum(connections.missed.values()):
-        rows.append(line((f"{sym('look')} {number(missed)} packets missed: more came than could be read", "warn")))
+        rows.append(
+            line(
+                (f"{sym('look')} {number(missed)} packets missed: they arrived faster than they could be read", "warn")
+            )
+        )
     rows.append(_file(capture, cells))
     return rows
 
@@ -143,9 +146,9 @@ def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence
 def _file(capture: Capture, cells: int) -> Line:
     file = capture.file
     if file is None:
-        return line((f"{sym('ended')} ", "muted"), "no file is written")
+        return line((f"{sym('ended')} ", "muted"), "not saving to a file")
     room = f"   {size(file.size)} of {size(file.limit)}"
-    snap_note = f", the first {capture.options.snaplen} bytes of each packet" if cells >= _NARROW else ""
+    snap_note = f", first {capture.options.snaplen} bytes of each packet" if cells >= _NARROW else ""
     path = cut_text(clean(abbreviate(file.path)), max(10, cells - 2 - len(room + snap_note)), "l")
     sign = (f"{sym('ended')} ", "muted") if capture.ended else (f"{sym('ok')} ", "ok")
     return line(sign, path, (room + snap_note, "muted"))
@@ -154,7 +157,7 @@ def _file(capture: Capture, cells: int) -> Line:
 def capture_table(
     packets: Callable[[], Iterable[Packet]], capture: Callable[[], Capture | None] = lambda: None
 ) -> TableSpec[Packet]:
-    """Builds the table for a capture; ``packets`` returns the packets to show."""
+    """Returns the definition of the packet capture table. ``packets`` returns the packets to show."""
 
     def detail(packet: Packet, ctx: RenderContext, cells: int) -> Detail:
         current = capture()
@@ -172,7 +175,7 @@ def capture_table(
             Column("time", "TIME", 12, _time, lambda p, m: (p.time, p.number), keep=True),
             text_column("from", "FROM", 16, lambda p, m: p.source, cut="m", keep=True, narrow=9),
             text_column("to", "TO", 16, lambda p, m: p.target, cut="m", keep=True, narrow=9),
-            Column("what", "WHAT", 0, _what, keep=True),
+            Column("what", "INFO", 0, _what, keep=True),
             Column("bytes", "BYTES", 6, lambda p, m: number(p.head.size) if p.data else "", align="r", narrow=0),
             Column("arrived", "ARRIVED", 7, lambda p, m: (_delivery(p),), keep=True),
         ),
@@ -190,7 +193,7 @@ def capture_table(
         fault=lambda p, m: p.arrived in ("lost", "missed") or p.what in ("reset", "refused", "too big", "missed"),
         detail=detail,
         footer=lambda m, _, cells: _footer(capture(), m, cells),
-        empty=("No packets yet.", "What the containers send and receive appears here."),
+        empty=("No packets yet.", "Packets that the containers send and receive appear here."),
         live=False,
     )
 

@@ -36,7 +36,7 @@ def text_column(
     tone: str = "",
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
-    """A column that sorts by the text it shows."""
+    """Returns a table column that shows ``text(row, ctx)`` and sorts by it."""
     cell: Callable[[R, RenderContext], Line | str] = (lambda r, m: ((text(r, m), tone),)) if tone else text
     return Column(id, title, width, cell, text, **options)
 
@@ -44,7 +44,7 @@ def text_column(
 def age_column(
     id: str, title: str, width: int, since: Callable[[R], float | None], **options: Unpack[ColumnOptions]
 ) -> Column[R]:
-    """An age column (``41d``, muted); sorts newest first and unknown last."""
+    """Returns a table column that shows an age, such as ``41d``. It sorts newest first and unknown last."""
 
     def sort(row: R, _: RenderContext) -> float:
         at = since(row)
@@ -55,7 +55,7 @@ def age_column(
 
 
 def labels_column(labels: Callable[[R], Mapping[str, str]], **options: Unpack[ColumnOptions]) -> Column[R]:
-    """Labels as text; only in wide terminals."""
+    """Returns a table column of Docker labels, shown only when the table's extra (wide) columns are on."""
     options.setdefault("wide", True)
     return Column("labels", "LABELS", 24, lambda r, m: muted(labels_text(labels(r))), **options)
 
@@ -68,7 +68,7 @@ def count_column(
     cell: Callable[[R, RenderContext], Line | str] | None = None,
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
-    """A column of counts or sizes, sorted descending; ``cell`` overrides how the number is rendered."""
+    """Returns a table column of counts or sizes that sorts largest first. ``cell`` overrides the format."""
     options = {"align": "r", "descending": True, **options}
     return Column(id, title, width, cell or (lambda r, m: count_cell(int(count(r, m)))), count, **options)
 
@@ -79,13 +79,13 @@ def state_column(
     status: Callable[[R, RenderContext], str],
     **options: Unpack[ColumnOptions],
 ) -> Column[R]:
-    """A state column, sorted worst first by ``status``."""
+    """Returns the STATE column of a table, which sorts by the severity of ``status``, worst first."""
     options = {"keep": True, "sort_key": "S", **options}
     return Column("state", "STATE", width, cell, lambda r, m: state_sort(status(r, m)), **options)
 
 
 def node_column(width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]) -> Column[R]:
-    """The node of a row; shows ``none`` while it has none."""
+    """Returns the NODE column of a table. Rows without a node show the text ``none``."""
 
     def cell(row: R, ctx: RenderContext) -> Line:
         id = node_id(row)
@@ -99,33 +99,32 @@ def node_column(width: int, node_id: Callable[[R], str], none: str = "", **optio
 
 
 def image_column(width: int, image: Callable[[R], str], **options: Unpack[ColumnOptions]) -> Column[R]:
-    """Images without their digests."""
+    """Returns the IMAGE column of a table, which shows image references without their digests."""
     options.setdefault("cut", "l")
     return Column("image", "IMAGE", width, lambda r, m: image_line(image(r)), lambda r, m: image(r), **options)
 
 
 def state_sort(status: str) -> tuple[int, str]:
-    """Sort key: worst first, then alphabetical."""
+    """Returns the sort key for a status such as ``running``: most severe first, then alphabetical."""
     return (rank(status), status)
 
 
 def age_cell(since: float | None, ctx: RenderContext) -> Line:
-    """``41d``, muted; empty where it is not known."""
+    """Formats the time elapsed since ``since`` as a dimmed cell, such as ``41d``; empty if unknown."""
     return ((age(since, ctx.now), "muted"),)
 
 
 def muted(text: str) -> Line:
-    """Styles text as secondary."""
     return ((text, "muted"),)
 
 
 def count_cell(count: int) -> Line:
-    """Formats a count; zero is muted."""
+    """Formats a count with thousands separators. Zero is dimmed."""
     return ((f"{count:,}", "" if count else "muted"),)
 
 
 def node_cell(node_id: str, ctx: RenderContext) -> Line:
-    """The node's name: this node plain, others muted."""
+    """Formats a node's name, dimmed unless it is the node that dnet-tui is connected to."""
     is_local = not node_id or node_id == ctx.snapshot.node_id
     return ((ctx.snapshot.node_name(node_id), "" if is_local else "muted"),)
 
@@ -142,7 +141,7 @@ def labels_text(labels: Mapping[str, str]) -> str:
 
 
 def stack_name(name: str, stack: str, inside: bool) -> Line:
-    """Formats a name; within its stack's list the stack prefix is muted."""
+    """Formats an object's name, dimming its ``STACK_`` prefix if the list shows only that stack (``inside``)."""
     prefix = f"{stack}_"
     if inside and stack and name.startswith(prefix):
         return ((prefix, "muted"), (name[len(prefix) :], ""))

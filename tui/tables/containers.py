@@ -29,7 +29,7 @@ from tui.text.span import Line
 
 
 class ContainerRow(Value, frozen=True, kw_only=True):
-    """Container with its short name (``web.2``)."""
+    """A row of the containers table: a container and its short name, such as ``web.2``."""
 
     container: Container
     name: str
@@ -37,6 +37,16 @@ class ContainerRow(Value, frozen=True, kw_only=True):
     @property
     def key(self) -> Key:
         return self.container.key
+
+    @property
+    def suffix(self) -> str:
+        """Text appended to a stopped task container's name: a dot and the first four characters of the task ID.
+
+        It distinguishes stopped containers of the same replica slot. Empty for other containers.
+        """
+        container = self.container
+        stopped = container.state in ("exited", "dead", "created")
+        return f".{container.task_id[:4]}" if stopped and container.task_id else ""
 
 
 def _containers(snapshot: Snapshot, location: Location) -> Iterable[Container]:
@@ -86,9 +96,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | Non
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Returns changed containers, those of changed tasks, and renamed containers of changed services.
+    """Returns the keys of the rows that must be rebuilt after ``changes``, or ``None`` for all rows.
 
-    A node change affects all rows, as does a change of the local engine if it supplies the node name.
+    These are changed containers, containers of changed tasks, and renamed containers of changed services. All rows are
+    rebuilt if a node's name may have changed.
     """
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
     if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
@@ -109,6 +120,20 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
                 if container is not None and not container.name.endswith(task.id):
                     keys.add(container.key)
     return keys
+
+
+def _name(row: ContainerRow, ctx: RenderContext) -> Line | str:
+    return ((row.name, ""), (row.suffix, "muted")) if row.suffix else row.name
+
+
+def _searched_names(row: ContainerRow) -> str:
+    """Returns the container names that a text filter searches.
+
+    A full name that ends in the task ID is omitted, because the random ID would cause accidental matches.
+    """
+    container = row.container
+    generated = container.task_id and container.name.endswith(container.task_id)
+    return row.name + row.suffix if generated else f"{row.name}{row.suffix}\n{container.name}"
 
 
 def _status(row: ContainerRow, ctx: RenderContext) -> str:
@@ -142,7 +167,7 @@ def _fault(row: ContainerRow, ctx: RenderContext) -> bool:
 
 
 def _record(row: ContainerRow, ctx: RenderContext) -> Record:
-    """JSON of a container: ``name`` is short (``web.2``), ``full_name`` the engine's."""
+    """Returns a container as a JSON object. ``name`` is the short name (``web.2``); ``full_name`` is Docker's."""
     c = row.container
     return {
         "id": c.id,
@@ -172,7 +197,7 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 _COLUMNS: tuple[Column[ContainerRow], ...] = (
-    text_column("name", "NAME", 24, lambda r, m: r.name, cut="m", keep=True, sort_key="N", narrow=18),
+    Column("name", "NAME", 24, _name, lambda r, m: r.name, cut="m", keep=True, sort_key="N", narrow=18),
     node_column(10, lambda r: r.container.node_id),
     state_column(16, _state, _status, narrow=14),
     *load_columns(lambda r: r.key, shown=4),
@@ -196,7 +221,7 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
     affected=_affected,
     depends=frozenset({Kind.TASK, Kind.SERVICE, Kind.NODE}),
     columns=_COLUMNS,
-    order=("name",),
+    order=("name", "age"),
     style=_style,
     measures=load_measures(lambda r: r.key),
     filters={
@@ -215,15 +240,15 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
         "id": lambda r, m: r.container.id,
     },
     haystack=lambda r, m: (
-        f"{r.name}\n{r.container.name}\n{m.snapshot.node_name(r.container.node_id)}\n{_status(r, m)}\n"
+        f"{_searched_names(r)}\n{m.snapshot.node_name(r.container.node_id)}\n{_status(r, m)}\n"
         f"{r.container.status}\n{r.container.image}\n{_addresses(r, m)}\n{r.container.id[:12]}"
     ),
     fault=_fault,
     record=_record,
-    printed="id name node state health since image addresses ports exit+ service+ stack+ command+",
+    cli_columns="id name node state health since image addresses ports exit+ service+ stack+ command+",
     detail=lambda r, m, cells: container_detail(r.container, m, cells),
     note=coverage_note,
     footer=lambda m, p, cells: unconnected_rows(m, p, Kind.CONTAINER, cells),
-    empty=("No containers on the connected nodes.", "n runs one from an image, like docker run."),
+    empty=("No containers on the connected nodes.", "Press n to run one from an image, like docker run."),
     needs=frozenset({Kind.CONTAINER}),
 )

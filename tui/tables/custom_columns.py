@@ -16,9 +16,10 @@ _WIDTH = 16
 
 
 def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
-    """Returns the table with the given columns: ``name 30``, ``node``, ``label team 12``, or any filter field.
+    """Returns a copy of ``table`` with the columns that the user has configured.
 
-    Columns that do not fit are dropped from the end. Raises ``ValueError`` with a message for the user.
+    Each spec is a column or filter field with an optional width, such as ``node``, ``name 30`` or ``label team 12``.
+    Columns that do not fit are dropped from the end. Raises ``ValueError`` if a spec is invalid.
     """
     columns = [_column(table, text) for text in specs]
     last = len(columns)
@@ -26,7 +27,8 @@ def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
         replace(column, keep=at == 0, drop=last - at, wide=False, narrow=None) for at, column in enumerate(columns)
     )
     ids = {column.id for column in shown}
-    return replace(table, columns=shown, order=tuple(id for id in table.order if id in ids) or (shown[0].id,))
+    order = tuple(id for id in table.order if id in ids) or (shown[0].id,)
+    return replace(table, columns=shown, order=order, fixed_columns=True)
 
 
 def _column(table: TableSpec[Any], text: str) -> Column[Any]:
@@ -34,7 +36,7 @@ def _column(table: TableSpec[Any], text: str) -> Column[Any]:
     label = rest.pop(0) if name == "label" and rest else ""
     width = int(rest.pop()) if rest and rest[-1].isdecimal() else 0
     if rest or (name == "label" and not label) or width > 200:
-        raise ValueError(f'{text} is no column; write "name", "name 30" or "label team 12".')
+        raise ValueError(f'{text} is not a valid column; use "name", "name 30" or "label team 12".')
     if label:
         return text_column(label, label.rpartition(".")[2].upper(), width or _WIDTH, _label(label))
     column = next((one for one in table.columns if one.id == name), None)
@@ -43,7 +45,9 @@ def _column(table: TableSpec[Any], text: str) -> Column[Any]:
     if name in table.filters:
         return text_column(name, name.upper(), width or _WIDTH, table.filters[name])
     available = dict.fromkeys((*(one.id for one in table.columns), *table.filters))
-    raise ValueError(f"{table.title} has no column {name}; there are {', '.join(available)}.{nearest(name, available)}")
+    raise ValueError(
+        f"{table.title} has no column {name}; available: {', '.join(available)}.{nearest(name, available)}"
+    )
 
 
 def _label(key: str) -> Any:

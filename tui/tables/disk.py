@@ -24,9 +24,9 @@ _GIB = 1 << 30
 _FULL = 0.9
 #: What a prune removes, and the side effect; volumes are not pruned.
 _PARTS = (
-    ("cache", "build step", "next build is slow"),
-    ("image", "unused image", "pulled again"),
-    ("container", "stopped container", "the logs go"),
+    ("cache", "build cache record", "next build is slower"),
+    ("image", "unused image", "must be pulled again"),
+    ("container", "stopped container", "logs are lost"),
 )
 
 
@@ -68,61 +68,60 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
         sheet.fact("disk", f"{size(use.disk[0])} of {size(use.disk[1])} used, {size(use.disk[1] - use.disk[0])} free")
         sheet.fact("", _gauge(use, max(8, cells - 12)))
     sheet.fact("docker", size(use.total))
-    sheet.fact("frees", f"{size(use.frees)} by a clean-up")
-    rows = [(plural(freed[key][0], what), size(freed[key][1]), price) for key, what, price in _PARTS if freed[key][0]]
+    sheet.fact("prunable", f"{size(use.frees)}")
+    rows = [(plural(freed[key][0], label), size(freed[key][1]), price) for key, label, price in _PARTS if freed[key][0]]
     if rows:
-        sheet.grid(("A clean-up takes", "frees", "price"), rows, aligns="lrl")
+        sheet.grid(("Prune removes", "frees", "side effect"), rows, aligns="lrl")
     count, amount = freed["volume"]
     if count:
         sheet.gap()
-        sheet.text(f"{plural(count, 'volume')} without a user, {size(amount)}, {'stays' if count == 1 else 'stay'}: ")
-        sheet.text(("look at the data in Volumes before you remove it.", "muted"))
-    largest = [(one.what, size(one.size), one.used_by or "nothing") for one in use.largest[:12]]
+        sheet.text(f"{plural(count, 'unused volume')} ({size(amount)}) {'is' if count == 1 else 'are'} not pruned: ")
+        sheet.text(("check the data in Volumes before removing it.", "muted"))
+    largest = [(item.what, size(item.size), item.used_by or "none") for item in use.largest[:12]]
     sheet.grid(("Largest", "size", "used by"), largest, "lrl", "m")
-    retained = [one for one in use.largest if one.keep_reason]
+    retained = [item for item in use.largest if item.keep_reason]
     if retained:
         sheet.grid(
-            ("Stays, though nothing runs from it", "why"),
-            [(one.what, one.keep_reason) for one in retained[:6]],
-            cuts="m",
+            ("Unused, but not pruned", "reason"), [(item.what, item.keep_reason) for item in retained[:6]], cuts="m"
         )
     sheet.gap()
-    sheet.text(("Layers that images share count once; an image frees only what no other one needs.", "muted"))
+    sheet.text(
+        ("Shared layers are counted once; removing an image frees only the layers that no other image uses.", "muted")
+    )
     command = "docker system df -v"
     sheet.command(command)
     compact = (
-        one_row(
-            "docker", f"{size(use.total)}{f'; {_used(use)} GiB used of the disk' if use.disk else ''}", cells=cells
-        ),
-        one_row("frees", f"{size(use.frees)} by a clean-up; volumes stay", cells=cells),
-        *(one_row("", f"{amount:>8}  {what}", cells=cells) for what, amount, _ in rows),
+        one_row("docker", f"{size(use.total)}{f'; disk: {_used(use)} GiB used' if use.disk else ''}", cells=cells),
+        one_row("prunable", f"{size(use.frees)}; volumes are not pruned", cells=cells),
+        *(one_row("", f"{amount:>8}  {label}", cells=cells) for label, amount, _ in rows),
     )
     return Detail(use.node, sheet.lines, compact, command)
 
 
 def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
-    """Renders the totals, and the nodes that could not be measured."""
-    measured, missing = [one for one in uses if not one.problem], [one for one in uses if one.problem]
+    """Renders the lines below the disk table: total usage, and the nodes that could not be measured."""
+    measured, missing = [usage for usage in uses if not usage.problem], [usage for usage in uses if usage.problem]
     out: list[Line] = []
     if measured:
-        frees = f"A clean-up frees {size(sum(one.frees for one in measured))} on {plural(len(measured), 'node')}"
-        out.append(line("  ", f"{frees}, of {size(sum(one.total for one in measured))} that docker takes."))
+        frees = f"Pruning frees {size(sum(usage.frees for usage in measured))} on {plural(len(measured), 'node')}"
+        out.append(line("  ", f"{frees}, of {size(sum(usage.total for usage in measured))} used by Docker."))
     if filters := next((use.clean_up.filters for use in measured if use.clean_up.filters), ()):
         text = f"Docker's pruneFilters apply: {', '.join(filters)}."
         out.append(line("  ", (wrap(text, max(20, cells - 4), limit=1)[0], "muted")))
     for refusal in dict.fromkeys(use.clean_up.refusal for use in measured if use.clean_up.refusal):
-        out += [line("  ", (row, "warn")) for row in wrap(f"No clean-up: {refusal}.", max(20, cells - 4), limit=2)]
-    for why in dict.fromkeys(one.problem for one in missing):
-        names = listing([one.node for one in missing if one.problem == why])
-        text = wrap(f"{names}  not asked: {why}", max(20, cells - 4), limit=1)[0]
+        out += [line("  ", (row, "warn")) for row in wrap(f"Cannot prune: {refusal}.", max(20, cells - 4), limit=2)]
+    for why in dict.fromkeys(usage.problem for usage in missing):
+        names = listing([usage.node for usage in missing if usage.problem == why])
+        text = wrap(f"{names}  not measured: {why}", max(20, cells - 4), limit=1)[0]
         out.append(line((f"  {sym('unknown')} ", "muted"), (text, "muted")))
     return out
 
 
 def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True) -> TableSpec[DiskUse]:
-    """Builds the disk table. ``uses`` returns the measurements, or ``None`` while loading.
+    """Returns the definition of the disk usage table.
 
-    With ``disks`` false the disk size columns are omitted.
+    ``uses`` returns each node's measurements, or ``None`` while loading. If ``disks`` is false, the columns for the
+    size of the node's disk are omitted.
     """
     disk_columns: tuple[Column[DiskUse], ...] = (
         Column("disk", "DISK", 13, lambda r, m: _gauge(r, 13), lambda r, m: (-_used_fraction(r), -r.total), drop=2),
@@ -142,7 +141,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
             _amount("volumes", "VOLUMES", 7, lambda r: r.volumes),
             _amount("cache", "CACHE", 6, lambda r: r.cache),
             _amount("total", "TOTAL", 7, lambda r: r.total),
-            _amount("frees", "FREES", 6, lambda r: r.frees),
+            _amount("frees", "PRUNE", 6, lambda r: r.frees),
         ),
         order=("disk",) if disks else ("total",),
         filters={"name": lambda r, m: r.node},
@@ -150,7 +149,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         detail=_detail,
         note=lambda m, p: "measured, in GiB",
         footer=lambda m, p, cells: _footer(uses() or (), cells),
-        empty=("No node could be asked.", "^r asks again."),
+        empty=("No node could be measured.", "Press ^r to retry."),
         needs=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.CONTAINER, Kind.SERVICE}),
         live=False,
     )

@@ -1,8 +1,8 @@
-"""The doctor table: findings with evidence and fixes, skipped nodes, passed checks and the port matrix."""
+"""The ``:doctor`` table: network faults and their fixes, skipped nodes, passed checks and node-to-node connectivity."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind, Snapshot, Value
@@ -13,7 +13,7 @@ from tui.locations import Location
 from tui.look.symbols import sym
 from tui.tables.spec import Column, Detail, RenderContext, TableSpec
 from tui.text.ago import clock
-from tui.text.fit import width, words_within, wrap, wrap_line
+from tui.text.fit import wrap, wrap_line
 from tui.text.span import Line, line
 
 if TYPE_CHECKING:
@@ -21,15 +21,13 @@ if TYPE_CHECKING:
     from backends.doctor.history import Run
     from backends.faults.fault import NetworkFault
 
-#: Width of the first column, and the total width that is not available to the message.
-_CAUSE_WIDTH, _FIXED_WIDTH = 22, 28
-#: Extra indent that aligns the rest of a message with its beginning.
-_INDENT = 18
-_RESULT_TEXTS = {"lost": "sent, not arrived", "filtered": "stopped by the packet filter there"}
+#: Width of the first column.
+_CAUSE_WIDTH = 22
+_RESULT_TEXTS = {"lost": "sent but not received", "filtered": "blocked by the target's firewall"}
 
 
 class DoctorRow(Value, frozen=True, kw_only=True):
-    """A finding, or another section of the report."""
+    """A row of the ``:doctor`` table: a network fault, or a summary such as the passed checks."""
 
     key: Key
     position: int
@@ -41,13 +39,13 @@ class DoctorRow(Value, frozen=True, kw_only=True):
 
 
 class DoctorResult(Value, frozen=True, kw_only=True):
-    """A report and the runs that preceded it."""
+    """The report of the ``:doctor`` network checks, with the history of earlier runs."""
 
     report: DoctorReport
     runs: tuple[Run, ...] = ()
 
     def rows(self) -> Iterable[DoctorRow]:
-        """Yields the findings, worst first, then the other sections."""
+        """Yields the table rows: the faults, worst first, then summaries of skipped nodes, checks and earlier runs."""
         from backends.doctor.examine import is_minor
 
         parts: list[tuple[str, str, str, str, NetworkFault | None]] = []
@@ -55,20 +53,20 @@ class DoctorResult(Value, frozen=True, kw_only=True):
             tone, symbol = ("warn", "look") if is_minor(fault) else ("err", "fail")
             parts.append((fault.cause.value, fault.message, tone, symbol, fault))
         if unseen := self.unprobed:
-            parts.append(("in part", f"{listing(list(unseen), 4)} could not be looked into", "muted", "unknown", None))
+            parts.append(("partial", f"{listing(list(unseen), 4)} could not be probed", "muted", "unknown", None))
         if self.report.manager_problem:
             parts.append(
-                ("in part", f"Only this node was examined. {self.report.manager_problem}", "muted", "unknown", None)
+                ("partial", f"Only this node was checked. {self.report.manager_problem}", "muted", "unknown", None)
             )
         port_checks = self.report.port_checks
         passed = sum(result == "ok" for result in port_checks.values())
         if port_checks:
             all_passed = passed == len(port_checks)
-            text = f"{passed} of {plural(len(port_checks), 'way')} between nodes {'are' if passed != 1 else 'is'} open"
+            text = f"{passed} of {plural(len(port_checks), 'port check')} passed"
             parts.append(("ports", text, "ok" if all_passed else "err", "check" if all_passed else "fail", None))
         if self.report.passed:
-            parts.append(("good", f"{plural(len(self.report.passed), 'check')} found nothing", "ok", "check", None))
-        parts.append(("before", self._history_summary(), "muted", "ended", None))
+            parts.append(("passed", f"{plural(len(self.report.passed), 'check')} passed", "ok", "check", None))
+        parts.append(("history", self._history_summary(), "muted", "ended", None))
         for position, (label, text, tone, symbol, row_fault) in enumerate(parts):
             key = Key(Kind.ENGINE, f"doctor/{position if row_fault is None else row_fault.message}")
             yield DoctorRow(
@@ -82,11 +80,11 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
     def _history_summary(self) -> str:
         if not self.runs:
-            return "this is the first examination kept here"
-        new = [one for one in self.report.faults if one.message not in self.runs[0].findings]
-        resolved = set(self.runs[0].findings) - {one.message for one in self.report.faults}
-        changes = f"{len(new)} new, {len(resolved)} gone" if new or resolved else "nothing new"
-        return f"{changes} since the last of {plural(len(self.runs), 'examination')}"
+            return "no earlier runs recorded"
+        new = [fault for fault in self.report.faults if fault.message not in self.runs[0].findings]
+        resolved = set(self.runs[0].findings) - {fault.message for fault in self.report.faults}
+        changes = f"{len(new)} new, {len(resolved)} resolved" if new or resolved else "nothing new"
+        return f"{changes} since the last of {plural(len(self.runs), 'run')}"
 
 
 def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
@@ -94,12 +92,12 @@ def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
 
     at = first_seen(row.text, result.runs)
     if at is None:
-        return (("new since the last examination" if result.runs else "first seen now", "strong"),)
+        return (("new since the last run" if result.runs else "seen this run", "strong"),)
     return ((f"first seen {clock(at, ctx.now)}", ""),)
 
 
 def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int) -> Detail:
-    """Describes a finding, or a part of the report."""
+    """Renders the detail pane for a row: a fault's evidence and fix, or a section of the report."""
     sheet, fault = Sheet(ctx, cells), row.fault
     if fault is not None:
         sheet.text((row.text, "strong bold"))
@@ -112,22 +110,22 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         for text in fault.evidence:
             sheet.text(text, hang=2)
         if fault.fix:
-            sheet.head("Mend", line((ctx.hint("c"), "strong bold"), (" copies", "muted")))
+            sheet.head("Fix", line((ctx.hint("c"), "strong bold"), (" copy", "muted")))
             sheet.text((f"on {fault.fix_on}" if fault.fix_on else "on a manager", "muted"))
             sheet.rows += command_lines(fault.fix, cells, "strong")
         fix = f"{fault.fix}{f'   (on {fault.fix_on})' if fault.fix_on else ''}"
         compact = (
             *(part for part in wrap_line(line(row.text), cells)[:2]),
             *(one_row("evidence" if at == 0 else "", text, cells=cells) for at, text in enumerate(fault.evidence[:2])),
-            *([one_row("mend", fix, cells=cells)] if fault.fix else ()),
+            *([one_row("fix", fix, cells=cells)] if fault.fix else ()),
         )
         return Detail(fault.location_text, sheet.lines, compact, fault.fix)
     if row.label == "ports":
         sheet.rows += matrix(result.report, cells)
-    elif row.label == "good":
+    elif row.label == "passed":
         for text in result.report.passed:
             sheet.text((f"{sym('check')} ", "ok"), text, hang=2)
-    elif row.label == "in part":
+    elif row.label == "partial":
         sheet.text(result.report.manager_problem)
         for name, why in result.unprobed.items():
             sheet.fact(name, why)
@@ -140,7 +138,9 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
 
 
 def matrix(report: DoctorReport, cells: int) -> list[Line]:
-    """Renders the node-to-node matrix, with one symbol for all ports, then lists the failed checks."""
+    """Renders the node-to-node connectivity matrix, followed by the failed checks. Each cell summarises all ports
+    between two nodes.
+    """
     names = list(report.nodes)
     by_pair: dict[tuple[str, str], dict[str, str]] = {}
     for (source, target, port), result in report.port_checks.items():
@@ -157,7 +157,10 @@ def matrix(report: DoctorReport, cells: int) -> list[Line]:
         rows.append(row)
     lines = list(grid(["from     to", *(str(number) for number in range(1, len(names) + 1))], rows, cells, "l"))
     ports = dict.fromkeys(port for _, _, port in report.port_checks)
-    lines += [(), *(((part, "muted"),) for part in wrap(f"Tried each way: {listing(list(ports), 9)}.", cells))]
+    lines += [
+        (),
+        *(((part, "muted"),) for part in wrap(f"Tested in both directions: {listing(list(ports), 9)}.", cells)),
+    ]
     for (source, target), results_ in by_pair.items():
         for port, result in results_.items():
             if result != "ok":
@@ -167,7 +170,7 @@ def matrix(report: DoctorReport, cells: int) -> list[Line]:
 
 
 def summary(result: DoctorResult, cells: int) -> list[Line]:
-    """Renders the passed checks and the port matrix, shown below the table if there is room."""
+    """Renders the passed checks and the node-to-node connectivity matrix."""
     room = max(24, cells // 3)
     good = [line((f"{sym('check')} ", "ok"), f"{text:<{room - 2}}"[: room - 2]) for text in result.report.passed]
     rows = [line(*good[at : at + 3]) for at in range(0, len(good), 3)]
@@ -183,17 +186,6 @@ def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[Doc
     def detail(row: DoctorRow, ctx: RenderContext, cells: int) -> Detail:
         result = get_result()
         return _detail(row, result, ctx, cells) if result is not None else Detail("", ())
-
-    def under(row: DoctorRow, _: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the part of a message that did not fit."""
-        column_width = cells + 10 - _FIXED_WIDTH
-        rest = (
-            ""
-            if width(row.text) <= column_width
-            else row.text[len(words_within(row.text, column_width - 1)) :].lstrip()
-        )
-        pad = " " * _INDENT
-        return [line(pad, part) for part in wrap(rest, max(20, cells - _INDENT))] if rest else []
 
     return TableSpec(
         id="doctor",
@@ -211,18 +203,26 @@ def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[Doc
                 lambda r, m: r.position,
                 keep=True,
             ),
-            Column("what", "", 0, lambda r, m: ((r.text, "" if r.fault is not None else "muted"),), cut="w", keep=True),
+            Column(
+                "what",
+                "",
+                0,
+                lambda r, m: ((r.text, "" if r.fault is not None else "muted"),),
+                cut="w",
+                keep=True,
+                wraps=True,
+            ),
         ),
         order=("cause",),
-        under=under,
+        under=lambda *_: (),
         haystack=lambda r, m: f"{r.label}\n{r.text}",
         fault=lambda r, m: r.fault is not None,
         detail=detail,
-        empty=("Nothing was examined.", "r examines the networks of all nodes."),
-        follows=True,
+        empty=("No checks run yet.", "Press r to check the networks of all nodes."),
+        cursor_stays_on_top=True,
         live=False,
     )
 
 
-#: For the registry: without a report.
+#: The table without a report, for key bindings and help.
 DOCTOR = doctor_table(lambda: None)

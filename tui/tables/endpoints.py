@@ -1,4 +1,4 @@
-"""The endpoints of one network."""
+"""The table of a network's endpoints."""
 
 from __future__ import annotations
 
@@ -109,6 +109,6 @@ ENDPOINTS: TableSpec[EndpointRow] = TableSpec(
     fault=lambda r, m: severity(endpoint_state(r, m)[0]) in ("err", "warn") and not r.balancer,
     detail=endpoint_detail,
     footer=_footer,
-    empty=("No endpoints on this network.", "a connects a container; services join with --network."),
+    empty=("No endpoints on this network.", "Press a to connect a container; services join with --network."),
     needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
 )

@@ -19,11 +19,10 @@ if TYPE_CHECKING:
     from backends.files.editing import FileContent
     from backends.files.folder import Entry
 
-_KINDS = {stat.S_IFLNK: "link", stat.S_IFSOCK: "socket", stat.S_IFIFO: "pipe", stat.S_IFDIR: "folder"}
+_KINDS = {stat.S_IFLNK: "link", stat.S_IFSOCK: "socket", stat.S_IFIFO: "pipe", stat.S_IFDIR: "directory"}
 
 
 def file_key(name: str) -> Key:
-    """Key of the row of a file."""
     return Key(Kind.ENGINE, f"file/{name}")
 
 
@@ -45,21 +44,21 @@ def _size(entry: Entry) -> str:
 
 def _detail(entry: Entry, ctx: RenderContext, cells: int, content: FileContent | str | None) -> Detail:
     if entry.name == "..":
-        return Detail("..", line_of("The folder above."))
+        return Detail("..", muted_lines("Parent directory."))
     sheet = Sheet(ctx, cells)
     about = f"{entry.owner}, {stat.S_IMODE(entry.mode):04o}"
     sheet.fact("owner", about)
     sheet.fact("size", _size(entry))
-    sheet.fact("changed", clock(entry.changed, ctx.now))
+    sheet.fact("modified", clock(entry.changed, ctx.now))
     if isinstance(content, str):
         sheet.gap()
         sheet.verbatim(content, "muted")
     elif content is not None:
         if not content.is_text:
             sheet.gap()
-            sheet.text(("It is no text.", "muted"))
+            sheet.text(("Not a text file.", "muted"))
         else:
-            sheet.head("Text", "" if content.is_complete else f"the first {size(len(content.data))}")
+            sheet.head("Text", "" if content.is_complete else f"first {size(len(content.data))}")
             rows = content.data.decode("utf-8", "replace").splitlines()
             wide = len(str(len(rows)))
             sheet.rows += [line((f"{number:>{wide}}  ", "faint"), row) for number, row in enumerate(rows, 1)]
@@ -68,8 +67,8 @@ def _detail(entry: Entry, ctx: RenderContext, cells: int, content: FileContent |
     return Detail(entry.name, sheet.lines, (*compact, *text))
 
 
-def line_of(text: str) -> tuple[Line, ...]:
-    """One muted row."""
+def muted_lines(text: str) -> tuple[Line, ...]:
+    """Returns ``text`` as a single dimmed line."""
     return (((text, "muted"),),)
 
 
@@ -78,7 +77,10 @@ def files_table(
     content: Callable[[Entry], FileContent | str | None] = lambda _: None,
     footer: Callable[[RenderContext, int], Sequence[Line]] = lambda _, __: (),
 ) -> TableSpec[Entry]:
-    """Builds the table for a directory. ``content`` returns a file's preview, or why there is none."""
+    """Returns the definition of the table that lists a container's directory.
+
+    ``content`` returns a file's preview, a message that explains why there is none, or ``None`` if it is not loaded.
+    """
     return TableSpec(
         id="files",
         title="Files",
@@ -97,7 +99,7 @@ def files_table(
                 "mode", "MODE", 4, lambda e, m: f"{stat.S_IMODE(e.mode):04o}" if e.owner else "", "muted", drop=2
             ),
             Column(
-                *("changed", "CHANGED", 12, lambda e, m: muted(clock(e.changed, m.now) if e.changed else "")),
+                *("changed", "MODIFIED", 12, lambda e, m: muted(clock(e.changed, m.now) if e.changed else "")),
                 lambda e, m: e.changed,
                 drop=3,
                 sort_key="B",
@@ -109,13 +111,13 @@ def files_table(
         haystack=lambda e, m: e.name,
         detail=lambda e, m, cells: _detail(e, m, cells, content(e)),
         footer=lambda m, _, cells: footer(m, cells),
-        empty=("This folder is empty.", "i copies a file into it."),
+        empty=("This directory is empty.", "Press i to copy a file into it."),
         live=False,
     )
 
 
 def entry_path(folder: str, name: str) -> str:
-    """Returns an entry's normalised path."""
+    """Returns the normalised path of ``name`` in the directory ``folder``."""
     return posixpath.normpath(posixpath.join(folder, name))
 
 

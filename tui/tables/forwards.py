@@ -26,23 +26,28 @@ def _state(forward: Forward) -> Line:
         return line((f"{sym('fail')} ", "err"), ("failed", "err"))
     if forward.active:
         return line((f"{sym('ok')} ", "ok"), plural(forward.active, "connection"))
-    return line((f"{sym('ended')} ", "muted"), ("waiting", "muted"))
+    return line((f"{sym('ended')} ", "muted"), ("idle", "muted"))
 
 
 def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
     traffic = f"{size(forward.sent)} sent, {size(forward.received)} received, {plural(forward.total, 'connection')}"
     sheet = Sheet(ctx, cells)
     sheet.fact("state", _state(forward))
-    sheet.fact("here", (forward.listen_address, "strong bold"))
-    sheet.fact("leads to", f"port {forward.port} of {forward.name}")
+    sheet.fact("local", (forward.listen_address, "strong bold"))
+    sheet.fact("target", f"port {forward.port} of {forward.name}")
     sheet.fact("open to", forward.access, (f"; {forward.refused} refused" if forward.refused else "", "warn"))
-    sheet.fact("way", forward.route)
-    sheet.fact("passed", traffic)
+    sheet.fact("route", forward.route)
+    sheet.fact("traffic", traffic)
     if forward.problem:
         sheet.head("Last connection")
         sheet.verbatim(forward.problem, "err")
     sheet.gap()
-    sheet.text(("It ends with dnet-tui. If the swarm replaces the container, the new one takes over.", "muted"))
+    sheet.text(
+        (
+            "The forward closes when dnet-tui exits. If the swarm replaces the container, the new one takes over.",
+            "muted",
+        )
+    )
     args = ["dnet-tui", "forward", forward.name, "--port", str(forward.port), "--local", str(forward.local)]
     command = quoting.join([*args, *(["--all-users"] if forward.users is None else [])])
     sheet.command(command)
@@ -50,14 +55,14 @@ def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
         one_row(
             "state", line(_state(forward), ("   " + forward.problem if forward.problem else "", "err")), cells=cells
         ),
-        one_row("way", f"{forward.route}; open to {forward.access}", cells=cells),
-        one_row("passed", traffic, cells=cells),
+        one_row("route", f"{forward.route}; open to {forward.access}", cells=cells),
+        one_row("traffic", traffic, cells=cells),
     )
     return Detail(f"{forward.name} port {forward.port}", sheet.lines, compact, command)
 
 
 def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forward]:
-    """Builds the table for a session; ``forwards`` returns its port forwards."""
+    """Returns the definition of the port forwards table. ``forwards`` returns the open forwards."""
     return TableSpec(
         id="forwards",
         title="Forwards",
@@ -67,7 +72,7 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            text_column("here", "HERE", 22, lambda f, m: f.listen_address, keep=True, sort_key="L"),
+            text_column("here", "LOCAL", 22, lambda f, m: f.listen_address, keep=True, sort_key="L"),
             text_column("name", "CONTAINER", 20, lambda f, m: f.name, cut="m", keep=True, sort_key="N"),
             Column("port", "PORT", 5, lambda f, m: str(f.port), lambda f, m: f.port, align="r", keep=True),
             node_column(12, lambda f: f.node_id, drop=3),
@@ -82,12 +87,12 @@ def forwards_table(forwards: Callable[[], Iterable[Forward]]) -> TableSpec[Forwa
                 align="r",
                 drop=2,
             ),
-            text_column("way", "WAY", 0, lambda f, m: f.route, "muted", drop=1),
+            text_column("way", "ROUTE", 0, lambda f, m: f.route, "muted", drop=1),
         ),
         order=("here",),
         fault=lambda f, m: bool(f.problem),
         detail=_detail,
-        empty=("No port is forwarded.", "F on a container makes one of its ports reachable on this machine."),
+        empty=("No port forwards.", "Press F on a container to forward one of its ports to this machine."),
         live=False,
     )
 

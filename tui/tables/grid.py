@@ -22,7 +22,7 @@ _INDENT = 4
 
 
 def _tasks(node: Node, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Renders ``●●◐ shop_api  ● shop_web``, never splitting a service across rows."""
+    """Renders a node's tasks as one state symbol each, grouped by service: ``●●◐ shop_api  ● shop_web``."""
     related = relations(ctx.snapshot)
     symbols: dict[str, list[Span]] = {}
     for task in related.tasks_on(node.id):
@@ -35,7 +35,7 @@ def _tasks(node: Node, ctx: RenderContext, cells: int) -> Sequence[Line]:
         if rows[-1] and line_width((*rows[-1], *chip)) > cells - _INDENT:
             rows.append(())
         rows[-1] = (*rows[-1], *chip)
-    whole = [((" " * _INDENT, ""), *(row or (("nothing runs here", "muted"),))) for row in rows]
+    whole = [((" " * _INDENT, ""), *(row or (("no tasks", "muted"),))) for row in rows]
     return [cut_line(row, cells) for row in whole]
 
 
@@ -47,5 +47,5 @@ GRID: TableSpec[Node] = replace(
     under=_tasks,
     depends=frozenset({Kind.TASK, Kind.SERVICE}),
     record=None,
-    printed="",
+    cli_columns="",
 )

@@ -45,9 +45,9 @@ def journal_key(entry: JournalEntry) -> Key:
 
 
 def outcome_line(entry: JournalEntry) -> Line:
-    """``✓ done``."""
+    """Formats an entry's outcome, such as ``✓ done``."""
     symbol, tone, label = _OUTCOMES.get(entry.outcome, ("unknown", "warn", entry.outcome))
-    return line((f"{sym(symbol)} ", tone), (label, tone))
+    return line((f"{sym(symbol)} ", tone), ("partial" if entry.partial else label, tone))
 
 
 def _took(entry: JournalEntry) -> str:
@@ -57,17 +57,21 @@ def _took(entry: JournalEntry) -> str:
 
 
 def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
-    """Describes a change: its outcome, its plan, the requests sent, and how to undo it."""
+    """Renders the detail pane for a journal entry: its outcome, plan, API requests and undo command."""
     sent = entry.outcome not in ("cancelled", "dry run")
     sheet = Sheet(ctx, cells)
     sheet.fact("outcome", outcome_line(entry), f"   {_took(entry)}" if _took(entry) else "")
     sheet.fact("sent", clock(entry.time, ctx.now))
     sheet.fact("context", entry.context, f"   Swarm {entry.swarm[:12]}" if entry.swarm else "")
-    sheet.fact("changes", entry.what)
+    sheet.fact("object", entry.what)
     if entry.detail and sent:
         sheet.head("Outcome")
         bad = entry.outcome in ("failing", "refused")
         sheet.verbatim(entry.detail, "err" if bad else "")
+    if entry.warnings:
+        sheet.head("Warnings")
+        for text in entry.warnings:
+            sheet.text((text, "warn"))
     if entry.told:
         sheet.head("Plan")
         for text in entry.told[:12]:
@@ -77,7 +81,7 @@ def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
         for text in entry.sent:
             sheet.text(text, hang=2)
     if entry.undo and sent:
-        sheet.head("Undo", line((ctx.hint("u"), "strong bold"), (" undoes it", "muted")))
+        sheet.head("Undo", line((ctx.hint("u"), "strong bold"), (" undo", "muted")))
         sheet.text(entry.undo)
     elif entry.lost:
         sheet.head("Undo")
@@ -97,8 +101,8 @@ def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
 def _footer(where: str) -> Callable[[RenderContext, Location, int], Sequence[Line]]:
     def rows(_: RenderContext, __: Location, cells: int) -> Sequence[Line]:
         texts = (
-            f"Stored in {where}, readable by you only. Changes by others are in Events.",
-            "Never in it: tokens, passwords, secrets, values of names with PASSWORD, TOKEN or KEY.",
+            f"Stored in {where}, readable only by you. Changes by others are in Events.",
+            "Never stored: tokens, passwords, secrets, values named *PASSWORD*, *TOKEN* or *KEY*.",
         )
         return [((text, "faint"),) for text in texts if len(text) <= cells]
 
@@ -106,7 +110,9 @@ def _footer(where: str) -> Callable[[RenderContext, Location, int], Sequence[Lin
 
 
 def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> TableSpec[JournalEntry]:
-    """Builds the journal table; ``entries`` returns entries in any order, ``where`` names the storage location."""
+    """Builds the journal table. ``entries`` returns the entries in any order; ``where`` describes where they are
+    stored.
+    """
 
     def rows(_: Snapshot, __: Location) -> Iterable[JournalEntry]:
         return entries()
@@ -145,20 +151,19 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
         style=lambda e, m: "faint" if e.outcome in ("cancelled", "dry run") else "",
         detail=_detail,
         footer=_footer(where),
-        empty=("No changes yet.", "Changes made with dnet-tui, on screen or by dnet-tui do, are listed here."),
+        empty=("No changes yet.", "Changes made with dnet-tui, in the UI or by dnet-tui do, are listed here."),
         live=False,
     )
 
 
 def _name(entry: JournalEntry) -> str:
-    """The name of the changed object: the CHANGE column may cut it off."""
+    """Returns the name of the object that a journal entry changed, without its kind."""
     return entry.what.partition(" ")[2]
 
 
 def _line(entry: JournalEntry) -> str:
-    """The docker command without its first word, which all share."""
     return entry.line.removeprefix("docker ")
 
 
 #: The table without a journal, for key bindings and help.
-JOURNAL: TableSpec[JournalEntry] = journal_table(lambda: (), "the state home")
+JOURNAL: TableSpec[JournalEntry] = journal_table(lambda: (), "the state directory")

@@ -30,9 +30,10 @@ _METRICS: tuple[tuple[str, int, Callable[[Load], Line], Callable[[Load], float]]
 def load_columns(
     key: Callable[[R], Key], *, shown: int = 0, drop: int = 3, ids: Sequence[str] = ("cpu", "memory", "net", "disk")
 ) -> tuple[Column[R], ...]:
-    """Returns one column per entry of ``ids``, in the order CPU, memory, network, disk.
+    """Returns the table columns for CPU, memory, network and disk usage, in that order, with the IDs in ``ids``.
 
-    The first ``shown`` are visible whenever they fit; the rest only when the table is sorted by one of them.
+    The first ``shown`` columns are visible whenever they fit. The others appear only when the table is sorted by one of
+    these metrics.
     """
 
     def column(at: int) -> Column[R]:
@@ -55,9 +56,9 @@ def load_columns(
 
 
 def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
-    """Returns the numeric filter fields (``cpu>50%``, ``mem>1g``, ``net>1m``, ``disk>1m``), also used by scripts.
+    """Returns a getter for each resource metric that a filter can compare, as in ``cpu>50%`` or ``mem>1g``.
 
-    Names ending in ``%`` are for percentages.
+    The getters are keyed by field name. Names ending in ``%`` are for percentages.
     """
     cpu, memory = _value(key, lambda load: load.cpu), _value(key, lambda load: load.memory)
     share = _value(key, lambda load: 100 * load.memory / load.memory_limit if load.memory_limit else -1.0)
@@ -76,5 +77,5 @@ def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderCo
 
 
 def _value(key: Callable[[R], Key], value: Callable[[Load], float]) -> Callable[[R, RenderContext], float]:
-    """Returns a getter for a row's metric; unknown values sort below all others."""
+    """Returns a function that reads one resource metric for a table row, or -1 if the row has no metrics."""
     return lambda r, m: value(load) if (load := load_of(m.snapshot, key(r))) is not None else -1.0

@@ -18,7 +18,7 @@ Predicate = Callable[[Any, RenderContext], bool]
 
 
 class Delta(Struct):
-    """Effect of an update on the rows."""
+    """Describes which table rows an update changed, so that only those are redrawn."""
 
     rows: set[Key] = field(default_factory=set)
     """Rows that were added, changed or removed."""
@@ -29,7 +29,7 @@ class Delta(Struct):
 
 
 class TableModel(Generic[R]):
-    """Rows by key, and the order of those that pass the filter and faults-only mode.
+    """Holds a table's rows, with their filter, sort order, cursor and marks.
 
     Passing ``hold`` to an update keeps existing rows in position, so that the table does not reorder while the user
     works in it. New rows are inserted in sort order; :meth:`settle` re-sorts everything.
@@ -42,36 +42,40 @@ class TableModel(Generic[R]):
         self.rows: dict[Key, R] = {}
         """All rows in the location's scope."""
         self.order: list[Key] = []
-        """Keys of the rows shown, from the top. Read only."""
+        """Keys of the visible rows, in display order. Read-only."""
         self.predicate: Predicate | None = None
         self.faults = location.faults
         self.sort = location.sort
         self.reverse = location.reverse
         self.cursor: Key | None = None
         self.pending_cursor: Key | None = location.cursor
-        """The row to select once it appears, unless the cursor is moved first; nothing is selected until then."""
+        """Key of a row to select once it appears, unless the user moves the cursor first. No row is selected meanwhile.
+        """
         self.lost: tuple[Key, int] | None = None
         """Key and index of the selected row that disappeared; nothing is selected until it returns or the cursor
         moves.
         """
         self._last_cursor: Key | None = None
-        """The selected row when a filter emptied the table; it is selected again if it is among the first to return."""
+        """Key of the row that was selected when a filter hid all rows.
+
+        As soon as the table shows rows again, that row is reselected if it is one of them.
+        """
         self.marks: dict[Key, None] = {}
-        """In the order they were set."""
+        """The marked rows, in the order they were marked."""
         self.marks_lost = False
-        """Whether the last marked row disappeared; actions must not then fall back to the cursor row."""
+        """Whether the last marked row disappeared. If so, actions must not fall back to the cursor row."""
         self.settled = True
         """Whether all rows are in sort order."""
         self._ranks: list[Rank] = []
         self._rank_of: dict[Key, Rank] = {}
         self._rank = ranker(spec, self.sort, self.reverse)
         self._rank_cache: dict[Key, Rank] = {}
-        """Sorted ranks of all rows, visible or not, so that repeated filtering needs no sorting."""
+        """Sort keys of all rows, including hidden ones, in sorted order, so that refiltering needs no sorting."""
 
     # Rows
 
     def set(self, ctx: RenderContext, hold: bool = False) -> Delta:
-        """Rebuilds all rows."""
+        """Rebuilds all rows from the snapshot in ``ctx``. With ``hold``, existing rows keep their positions."""
         self.ctx = ctx
         key = self.spec.key
         self._rank_cache = {}
@@ -117,7 +121,7 @@ class TableModel(Generic[R]):
             self.marks_lost = not self.marks
 
     def touched(self, snapshot: Snapshot, changes: Changes) -> Iterable[Key] | None:
-        """Keys of rows that changes touch, ``None`` for all (see ``TableSpec.affected``)."""
+        """Returns the keys of the rows affected by ``changes``, or ``None`` for all (see ``TableSpec.affected``)."""
         spec = self.spec
         if spec.affected is not None:
             return spec.affected(snapshot, self.location, changes)
@@ -155,7 +159,7 @@ class TableModel(Generic[R]):
         return self._set_order(ranks)
 
     def _refilter(self) -> bool:
-        """Reapplies the filter; returns whether the order changed."""
+        """Reapplies the filter. Returns whether the visible rows changed."""
         ctx, rows = self.ctx, self.rows
         if ctx is None:
             return False
@@ -180,7 +184,7 @@ class TableModel(Generic[R]):
         return before != self.order
 
     def _rearrange(self, keys: Iterable[Key], hold: bool) -> bool:
-        """Moves individual rows to their sorted positions."""
+        """Moves only the rows in ``keys`` to their sorted positions. Returns whether any row moved."""
         ctx = self.ctx
         assert ctx is not None
         moved = False
@@ -210,7 +214,10 @@ class TableModel(Generic[R]):
         return moved
 
     def settle(self) -> bool:
-        """Filters and sorts again after rows were held or their metrics changed; returns whether anything moved."""
+        """Re-sorts and refilters the rows if an update with ``hold`` or new metrics left them out of order.
+
+        Returns whether any row moved.
+        """
         if self.settled:
             return False
         if self.spec.row is None and self.ctx is not None:
@@ -219,7 +226,7 @@ class TableModel(Generic[R]):
         return self._arrange()
 
     def shows(self, key: Key) -> bool:
-        """True if a row is shown."""
+        """Returns whether the row with this key exists and passes the current filter."""
         return key in self._rank_of
 
     def index(self, key: Key | None) -> int:
@@ -228,7 +235,7 @@ class TableModel(Generic[R]):
         return -1 if rank is None else bisect_left(self._ranks, rank)
 
     def headings(self) -> list[tuple[int, str]]:
-        """Groups as (index of the first row, heading); the group without heading is left out."""
+        """Returns (index of the first row, heading) for each group of rows, such as ``Past tasks``."""
         if self.spec.group is None:
             return []
         out: list[tuple[int, str]] = []
@@ -242,9 +249,10 @@ class TableModel(Generic[R]):
     # Filter and order
 
     def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
-        """Shows only rows that match ``predicate``; returns whether anything moved.
+        """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
-        ``within`` is a predicate that ``predicate`` narrows. If it is the current one, only visible rows are tested.
+        ``within`` is a broader predicate that matches everything ``predicate`` does. If it is the current filter, only
+        the visible rows are tested.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -256,17 +264,17 @@ class TableModel(Generic[R]):
         return self._set_order([entry for entry in self._ranks if self._shows(rows[entry[-1]], ctx)], by_user=True)
 
     def faults_only(self, on: bool) -> bool:
-        """Toggles showing only faulty rows; returns whether anything moved."""
+        """Sets whether only rows with a problem are shown. Returns whether the visible rows changed."""
         self.faults = on
         return self._refilter()
 
     def sort_by(self, column: str, reverse: bool = False) -> bool:
-        """Sorts by a column, or in the default order for ``""``; returns whether anything moved.
+        """Sorts by ``column``, or in the default order if it is empty. Returns whether any row moved.
 
         Raises ``LookupError`` if the column is not sortable.
         """
         if column and not any(one.id == column and one.sort for one in self.spec.columns):
-            raise LookupError(f"{self.spec.id} does not sort by {column}")
+            raise LookupError(f"{self.spec.id} cannot be sorted by {column}")
         self.sort, self.reverse = column, reverse
         self._rank = ranker(self.spec, column, reverse)
         self._rank_cache = {}
@@ -275,9 +283,10 @@ class TableModel(Generic[R]):
     # Cursor
 
     def _keep_cursor(self, before: list[Key], by_user: bool) -> None:
-        """Keeps the cursor on its object.
+        """Keeps the same row selected after an update.
 
-        If the row disappeared, nothing is selected; if the user filtered it out (``by_user``), the next row is.
+        If that row disappeared, nothing is selected. If the user filtered it out (``by_user``), the next row is
+        selected.
         """
         if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
             self._select(self.pending_cursor)
@@ -317,13 +326,17 @@ class TableModel(Generic[R]):
 
     @property
     def cursor_to_restore(self) -> Key | None:
-        """The selected, lost or pending row: the one to select when the user returns to this table."""
+        """Key of the row to select when the user returns to this table.
+
+        This is the selected row. If there is none, it is the previously selected row that disappeared, or the row that
+        is waiting to be selected once it appears.
+        """
         return self.cursor or (self.lost[0] if self.lost is not None else self.pending_cursor)
 
     def move(self, by: int) -> bool:
-        """Moves the cursor by ``by`` rows, clamped to the table; returns whether it moved.
+        """Moves the cursor by ``by`` rows, clamped to the table, and returns whether it moved.
 
-        If the selected row disappeared, one step goes to its former neighbour.
+        If the selected row has disappeared, a move by one selects the row that was next to it.
         """
         at = self.index(self.cursor)
         if at < 0:
@@ -353,7 +366,7 @@ class TableModel(Generic[R]):
             self.marks[self.cursor] = None
 
     def mark_range(self) -> None:
-        """Marks from the mark set last to the cursor; without a mark only the row under the cursor."""
+        """Marks the rows from the most recent mark to the cursor, or only the cursor row if nothing is marked."""
         end = self.index(self.cursor)
         if end < 0:
             return
@@ -364,11 +377,11 @@ class TableModel(Generic[R]):
 
     @property
     def hidden_marks(self) -> int:
-        """Counts marked rows that are not shown."""
+        """The number of marked rows that the filter hides."""
         return sum(key not in self._rank_of for key in self.marks)
 
     def targets(self) -> tuple[Key, ...]:
-        """Returns the visible marked rows in order, or the selected row if there are no marks.
+        """Returns the keys of the rows that an action applies to: the visible marked rows, or else the selected row.
 
         Empty if rows were marked but none is visible.
         """

@@ -44,13 +44,13 @@ def _group(row: NameComparison, _: RenderContext) -> tuple[int, str]:
     if row.fault is not None:
         return 0, "Faults"
     if row.entry.host is not None:
-        return 1, "Used by it"
+        return 1, "Used by this container"
     network = row.addresses.network if row.addresses is not None else None
     return 2, "  ".join((network.name, *network.subnets[:1])) if network is not None else ""
 
 
 def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparison]:
-    """Builds the table for a session; ``names`` returns the results, or ``None`` while loading."""
+    """Returns the definition of the DNS table. ``names`` returns the lookups, or ``None`` while loading."""
 
     def rows() -> Sequence[NameComparison]:
         result = names()
@@ -76,8 +76,8 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
         affected=lambda _, __, ___: (),
         columns=(
             Column("name", "NAME", 0, _name, _rank, keep=True, sort_key="N"),
-            Column("answered", "RESOLVER ANSWERS", 19, _resolved, keep=True, narrow=16),
-            text_column("meant", "THE SWARM MEANS", 27, _expected, "muted", keep=True, narrow=20),
+            Column("answered", "RESOLVES TO", 19, _resolved, keep=True, narrow=16),
+            text_column("meant", "EXPECTED", 27, _expected, "muted", keep=True, narrow=20),
             text_column(
                 "used", "USED BY", 14, lambda r, m: r.entry.host.variable if r.entry.host else "", "muted", narrow=10
             ),
@@ -87,7 +87,7 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
         haystack=lambda r, m: "\n".join((*r.entry.query_names, *(a for one in r.answers for a in one.addresses))),
         fault=lambda r, m: r.fault is not None,
         detail=detail,
-        empty=("It is on no network with names.", "Only overlays and bridges of your own have them."),
+        empty=("Not on any network with DNS.", "Only user-defined overlay and bridge networks have DNS."),
         empty_override=empty,
         needs=frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER}),
         live=False,

@@ -55,7 +55,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> Network | None:
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Changed networks, and those that changed services, tasks and containers are on."""
+    """Returns the keys of the network rows to rebuild after ``changes``, or ``None`` for all rows.
+
+    These are the changed networks, and the networks of changed services, tasks and containers.
+    """
     related = relations(snapshot)
     keys: set[Key] = set()
     for key in changes.keys:
@@ -94,7 +97,7 @@ def _used_count(network: Network, ctx: RenderContext) -> float:
 
 
 def endpoint_count(network: Network, snapshot: Snapshot) -> int:
-    """Counts the endpoints of tasks and containers without building their rows."""
+    """Returns the number of active tasks and containers that are attached to a network."""
     related = relations(snapshot)
     tasks = [t for t in related.tasks_in(network.id) if not t.is_over]
     task_ids = {t.id for t in tasks}
@@ -113,7 +116,7 @@ def _flags(network: Network, ctx: RenderContext) -> Line:
     h = _health(network, ctx)
     if h.word not in ("filling", "failing"):
         return flags_cell
-    tone, label = ("warn", "filling") if h.word == "filling" else ("err", "full" if network.subnets else "no subnet")
+    tone, label = ("warn", "near full") if h.word == "filling" else ("err", "full" if network.subnets else "no subnet")
     return ((f"{sym('look')} {label} ", tone), *flags_cell)
 
 
@@ -131,7 +134,7 @@ def _note(ctx: RenderContext, location: Location) -> str:
     if location.scope or not ctx.snapshot.in_swarm:
         return ""
     swarm = sum(1 for n in ctx.snapshot.networks.values() if n.is_swarm)
-    return f"{swarm} of the swarm, {len(ctx.snapshot.networks) - swarm} local"
+    return f"{swarm} swarm, {len(ctx.snapshot.networks) - swarm} local"
 
 
 def _gateways(network: Network) -> list[str]:
@@ -143,7 +146,7 @@ def _vni(network: Network) -> str:
 
 
 def _record(n: Network, ctx: RenderContext) -> Record:
-    """JSON of a network; ``node`` is empty for those of the whole swarm."""
+    """Returns a network as JSON. ``node`` is empty for swarm-scoped networks."""
     local = n.node_id or not ctx.snapshot.in_swarm
     return {
         "id": n.id,
@@ -215,10 +218,10 @@ NETWORKS: TableSpec[Network] = TableSpec(
     haystack=lambda r, m: f"{r.name}\n{r.driver}\n{_subnet(r)}\n{flags(r)}\n{r.id[:12]}",
     fault=lambda r, m: _health(r, m).word in ("filling", "failing"),
     record=_record,
-    printed="id name driver scope node subnets services flags labels+",
+    cli_columns="id name driver scope node subnets services flags labels+",
     detail=network_detail,
     note=_note,
     footer=lambda m, p, cells: unconnected_rows(m, p, Kind.NETWORK, cells) if m.snapshot.links and not p.scope else (),
-    empty=("No networks yet.", "Every engine has bridge, host and none: they appear with its first answer."),
+    empty=("No networks yet.", "Every engine has bridge, host and none: they appear once it responds."),
     needs=frozenset({Kind.NETWORK}),
 )

@@ -20,7 +20,10 @@ from tui.text.span import Line, plain
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Returns changed nodes and the nodes of changed tasks; a removed task affects all rows."""
+    """Returns the keys of the node rows to rebuild after ``changes``, or ``None`` for all rows.
+
+    These are the changed nodes and the nodes of changed tasks.
+    """
     if changes.links:
         return None
     keys: set[Key] = set()
@@ -81,7 +84,7 @@ def _disk_free(node: Node, ctx: RenderContext) -> Line:
 
 
 def _disk_left(node: Node, ctx: RenderContext) -> float:
-    """Returns the free fraction of the disk; unknown values sort above all others."""
+    """Returns the fraction of a node's disk that is free, or 2.0 if unknown, so that such nodes sort last."""
     load = ctx.snapshot.load.get(node.id)
     return load.disk_free / load.disk if load is not None and load.disk else 2.0
 
@@ -91,10 +94,10 @@ def _platform(node: Node) -> str:
 
 
 def _record(n: Node, ctx: RenderContext) -> Record:
-    """Returns a node as JSON.
+    """Returns a node as a JSON object.
 
-    ``reached`` is ``self``, ``live``, or why its engine is not connected: ``stale``, ``denied``, ``unreachable``,
-    ``connecting``, ``no``. ``reached_how`` is the same as displayed in the UI.
+    ``reached`` is the state of the connection to the node's engine: ``self``, ``live``, ``stale``, ``denied``,
+    ``unreachable``, ``connecting`` or ``no``. ``reached_how`` is the corresponding text shown in the UI.
     """
     link = ctx.snapshot.links.get(n.id)
     own = n.id == ctx.snapshot.node_id
@@ -136,7 +139,7 @@ _COLUMNS: tuple[Column[Node], ...] = (
     Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop=1, wide=True, group=LOAD),
     Column("engine", "ENGINE", 7, _engine, lambda r, m: r.engine_version, drop=2, sort_key="P"),
     text_column("address", "ADDRESS", 15, lambda r, m: r.address, "muted", drop=1, sort_key="I"),
-    Column("reached", "REACHED BY", 24, reached_line, lambda r, m: plain(reached_line(r, m)), keep=True),
+    Column("reached", "ACCESS", 24, reached_line, lambda r, m: plain(reached_line(r, m)), keep=True),
     count_column("cpu", "CORES", 5, lambda r, m: r.nano_cpus, lambda r, m: _cores(r), wide=True, sort_key="U"),
     count_column("memory", "SIZE", 9, lambda r, m: r.memory, lambda r, m: _memory(r), wide=True, sort_key="Y"),
     text_column("platform", "PLATFORM", 14, lambda r, m: _platform(r), "muted", wide=True),
@@ -170,7 +173,7 @@ NODES: TableSpec[Node] = TableSpec(
     },
     fault=_fault,
     record=_record,
-    printed="id name role state availability engine address cpus+ os+ labels+ reached by",
+    cli_columns="id name role state availability engine address cpus+ os+ labels+ reached by",
     detail=node_detail,
     empty=("No nodes.", "Swarm managers list them; docker swarm init creates a swarm."),
     needs=frozenset({Kind.NODE, Kind.TASK, Kind.SERVICE}),

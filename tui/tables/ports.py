@@ -16,15 +16,15 @@ from tui.text.span import Line, line
 
 
 class PortRow(Value, frozen=True, kw_only=True):
-    """Published port; a service may have several."""
+    """A row of the ports table: one published port of a service or container."""
 
     key: Key
-    """Key of the row, not of an object: see ``owner``."""
+    """A synthetic row key; see ``owner`` for the key of the publishing service or container."""
     port: PublishedAt
 
     @property
     def owner(self) -> Key:
-        """The service or container that publishes it."""
+        """Key of the service or container that publishes the port."""
         return owner_of(self.port)
 
 

@@ -1,7 +1,8 @@
-"""Sort keys of rows, as tuples."""
+"""Builds the sort keys of table rows."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any, TypeVar
 
@@ -12,6 +13,8 @@ R = TypeVar("R")
 
 #: ``(group, value, …, key)``; the key makes each rank unique, so the order is deterministic.
 Rank = tuple[Any, ...]
+#: A number that ends a word. Digits inside a word, as in a hexadecimal ID, sort as text.
+_NUMBER = re.compile(r"[0-9]++(?![A-Za-z])")
 
 
 class Descending:
@@ -32,14 +35,24 @@ class Descending:
         return hash(self.value)
 
 
+def _padded(number: re.Match[str]) -> str:
+    return number[0].zfill(10)
+
+
+def _natural(value: Any) -> Any:
+    """Returns a natural sort key, so that ``web.2`` sorts before ``web.10``."""
+    return _NUMBER.sub(_padded, value) if isinstance(value, str) else value
+
+
 def _descending(value: Any) -> Any:
     return -value if isinstance(value, (int, float)) else Descending(value)
 
 
 def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, RenderContext], Rank]:
-    """Returns a function that ranks a row by group, the ``sort`` column, the table's default order, then key.
+    """Returns a function that computes a table row's sort key.
 
-    ``reverse`` inverts the direction of ``sort``, or of the first default column if ``sort`` is empty.
+    Rows sort by group, then by the ``sort`` column, then in the table's default order. ``reverse`` inverts the
+    direction of ``sort``, or of the first default column if ``sort`` is empty.
     """
     by_id = {column.id: column for column in spec.columns}
     parts: list[tuple[Column[R], bool]] = []
@@ -52,10 +65,10 @@ def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, Re
 
     if group is None and len(steps) == 1 and not steps[0][1]:
         only = steps[0][0]
-        return lambda key, row, ctx: ("", only(row, ctx), key)
+        return lambda key, row, ctx: ("", _natural(only(row, ctx)), key)
 
     def rank(key: Key, row: R, ctx: RenderContext) -> Rank:
-        values = [_descending(sort(row, ctx)) if down else sort(row, ctx) for sort, down in steps]
+        values = [_descending(_natural(sort(row, ctx))) if down else _natural(sort(row, ctx)) for sort, down in steps]
         return ("" if group is None else group(row, ctx), *values, key)
 
     return rank

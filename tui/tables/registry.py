@@ -25,7 +25,7 @@ _MODULES = {
 
 
 class _Tables(Mapping[str, TableSpec[Any]]):
-    """Imports each table on demand, since the first paint needs only one."""
+    """Maps view names to table definitions, importing each on first use to keep start-up fast."""
 
     def __getitem__(self, view: str) -> TableSpec[Any]:
         table: TableSpec[Any] = getattr(import_module(f"tui.tables.{_MODULES[view]}"), view.upper())
@@ -49,9 +49,10 @@ def table_of(
     columns: Mapping[str, Sequence[str]] | None = None,
     plain: bool = False,
 ) -> TableSpec[Any]:
-    """Returns the table for a location; raises ``LookupError`` if the view is not a table.
+    """Returns the definition of the table shown at ``location``. Raises ``LookupError`` if no table is shown there.
 
-    ``log`` is ``cluster.events``, ``columns`` holds the user's columns by view, ``plain`` is true without a swarm.
+    ``log`` supplies the rows of the Events table. ``columns`` maps view names to the user's custom columns. ``plain``
+    is true for an engine that is not in a swarm.
     """
     if location.view == "stacks" and plain:
         from tui.tables.projects import PROJECTS

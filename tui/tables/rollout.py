@@ -1,4 +1,4 @@
-"""The table of a rollout's replicas and their attempts, with full errors below each row."""
+"""The table of a service's rolling update: the tasks started for each replica, with their errors."""
 
 from __future__ import annotations
 
@@ -25,21 +25,22 @@ MAX_EARLIER_ATTEMPTS = 3
 
 
 class AttemptRow(Value, frozen=True, kw_only=True):
-    """Task of a replica: its current one, or a failed attempt."""
+    """A row of the rolling update table: a replica's current task, or an earlier task that failed."""
 
     task: Task
     slot: int
     node_id: str
     step: ReplicaStep
     number: int
-    """The attempt number; 0 for a task that predates the rollout."""
+    """Which attempt to update the replica this task is, counting from 1; 0 for a task that predates the rolling update.
+    """
     first: bool
-    """Whether it is the first row of its replica."""
+    """Whether this is the first table row for its replica, which can have one row per task."""
     error: str = ""
     same_error_as: str = ""
-    """The replica that already shows the same error."""
+    """Name of another replica whose row already shows the same error."""
     repeats: int = 1
-    """Number of consecutive attempts with this error; this row is the newest."""
+    """Number of consecutive tasks of the replica that failed with the same error. The row shows only the newest."""
 
     @property
     def key(self) -> Key:
@@ -47,18 +48,18 @@ class AttemptRow(Value, frozen=True, kw_only=True):
 
 
 def attempts(run: Rollout) -> list[AttemptRow]:
-    """Returns a rollout's rows by replica, oldest attempt first."""
+    """Returns the table rows of a rolling update: the tasks of each replica, oldest first."""
     rows: list[AttemptRow] = []
     first_shown: dict[str, str] = {}
-    for lane in run.replicas:
-        rows += _lane_rows(lane, run, first_shown)
+    for replica in run.replicas:
+        rows += _replica_rows(replica, run, first_shown)
     return rows
 
 
-def _lane_rows(lane: Replica, run: Rollout, first_shown: dict[str, str]) -> list[AttemptRow]:
+def _replica_rows(replica: Replica, run: Rollout, first_shown: dict[str, str]) -> list[AttemptRow]:
     from backends.rollouts.rollout import ReplicaStep
 
-    tries = [*lane.failed_attempts, *((lane.current,) if lane.current is not None else ())]
+    tries = [*replica.failed_attempts, *((replica.current,) if replica.current is not None else ())]
     number, rows = 0, list[AttemptRow]()
     groups = _group_repeats(tries)
     for index, group in enumerate(groups):
@@ -67,13 +68,13 @@ def _lane_rows(lane: Replica, run: Rollout, first_shown: dict[str, str]) -> list
             continue
         text = _error(task)
         error_key = fingerprint(text)
-        who = f"slot {lane.slot}" if lane.slot else "the node above"
+        who = f"slot {replica.slot}" if replica.slot else "the node above"
         rows.append(
             AttemptRow(
                 task=task,
-                slot=lane.slot,
-                node_id=lane.node_id,
-                step=lane.step if task is lane.current else ReplicaStep.FAILED,
+                slot=replica.slot,
+                node_id=replica.node_id,
+                step=replica.step if task is replica.current else ReplicaStep.FAILED,
                 number=number if run.sides.is_new(task) else 0,
                 first=not rows,
                 repeats=len(group),
@@ -91,7 +92,7 @@ def _error(task: Task) -> str:
 
 
 def _group_repeats(tries: Sequence[Task]) -> list[list[Task]]:
-    """Groups consecutive attempts that failed with the same error, so that a crash loop does not hide the rest."""
+    """Groups consecutive attempts that failed with the same error, so that a crash loop does not flood the table."""
     groups: list[list[Task]] = []
     for task in tries:
         error_key = fingerprint(_error(task))
@@ -102,16 +103,20 @@ def _group_repeats(tries: Sequence[Task]) -> list[list[Task]]:
     return groups
 
 
-def _lane_of(row: AttemptRow, run: Rollout) -> Replica:
+def _replica_of(row: AttemptRow, run: Rollout) -> Replica:
     from backends.rollouts.rollout import Replica
 
-    matching = (lane for lane in run.replicas if lane.slot == row.slot and (lane.slot or lane.node_id == row.node_id))
+    matching = (
+        replica
+        for replica in run.replicas
+        if replica.slot == row.slot and (replica.slot or replica.node_id == row.node_id)
+    )
     return next(matching, Replica(row.slot, row.node_id, row.step, row.task))
 
 
 def _under(row: AttemptRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the full error, or what the attempt is waiting for."""
-    attempt_count = f"{row.repeats} tries" if row.repeats > 1 else ""
+    """Returns the lines shown below a task's row: its full error, or what it is waiting for."""
+    attempt_count = f"{row.repeats} attempts" if row.repeats > 1 else ""
     if row.error and row.same_error_as:
         return (((", ".join(filter(None, ("same error as " + row.same_error_as, attempt_count))), "muted"),),)
     if row.error:
@@ -120,7 +125,7 @@ def _under(row: AttemptRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
         if attempt_count and line_width(rows[-1]) + len(attempt_count) + 3 <= cells:
             return [*rows[:-1], (*rows[-1], (f"   {attempt_count}", "muted"))]
         return [*rows, ((attempt_count, "muted"),)] if attempt_count else rows
-    task_note = note(row.task, ctx) if row.number > 1 and row.step in ("again", "starting") else ""
+    task_note = note(row.task, ctx) if row.number > 1 and row.step in ("retrying", "starting") else ""
     return [((part, "muted"),) for part in wrap(task_note, cells)]
 
 
@@ -179,7 +184,10 @@ _COLUMNS: tuple[Column[AttemptRow], ...] = (
 
 
 def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpec[AttemptRow]:
-    """Builds the table for the location's service; ``run_of`` computes its rollout."""
+    """Returns the definition of the table for one service's rolling update.
+
+    ``run_of`` returns the state of the update, given a snapshot and a service ID.
+    """
 
     def service_of(location: Location) -> str:
         return location.scope[-1].id if location.scope and location.scope[-1].kind is Kind.SERVICE else ""
@@ -210,7 +218,7 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
             return Detail("", ())
         from tui.details.rollout.attempt import attempt_detail
 
-        return attempt_detail(_lane_of(row, run), row.task, row.number, run, ctx, cells)
+        return attempt_detail(_replica_of(row, run), row.task, row.number, run, ctx, cells)
 
     return TableSpec(
         id="rollout",
@@ -232,7 +240,7 @@ def rollout_table(run_of: Callable[[Snapshot, str], Rollout | None]) -> TableSpe
             "id": lambda r, m: r.task.id,
         },
         haystack=lambda r, m: f"{r.slot}\n{r.step}\n{m.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n{r.error}",
-        fault=lambda r, m: r.step in ("failed", "pending", "goes back"),
+        fault=lambda r, m: r.step in ("failed", "pending", "to revert"),
         detail=detail,
         empty=("No replicas yet.", "The service is scaled to 0, or its tasks are still loading."),
         needs=frozenset({Kind.SERVICE, Kind.NODE}),

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind, Service, Snapshot
 from backends.rollouts.recent import is_recent, recent
+from backends.state.wording import count_of
 from tui.locations import Location
 from tui.look.symbols import gauge
 from tui.tables.cells import age_cell, stack_name
@@ -26,7 +27,7 @@ _CACHE: dict[str, tuple[Service, Snapshot, int, Rollout]] = {}
 
 
 def current_rollout(service: Service, ctx: RenderContext) -> Rollout:
-    """The current rollout of a service, cached for all cells of its row."""
+    """Returns the state of a service's rolling update. Cached, since every cell of the service's row needs it."""
     from backends.rollouts.rollout import rollout
 
     cached = _CACHE.get(service.id)
@@ -44,7 +45,7 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> Service | None:
 
 
 def _last(service: Service) -> float:
-    """Time when the rollout ended; its start while it is in progress."""
+    """Returns when a service was last changed, or when its update started if that is still in progress."""
     update = service.update
     if update is not None and update.started is not None and update.completed is None:
         return update.started
@@ -69,7 +70,7 @@ def _progress(service: Service, ctx: RenderContext) -> Line:
 
     run = current_rollout(service, ctx)
     tone = "ok" if run.done and run.phase in ("updating", "done") else ""
-    counts = counts_line(run, short=True) if run.tasks_listed else line(f"{run.done} of {run.desired} running")
+    counts = counts_line(run, short=True) if run.tasks_listed else line(count_of(run.done, run.desired, "running"))
     return line(gauge(run.done, max(1, run.desired), _BAR, tone), " ", counts)
 
 
@@ -154,6 +155,6 @@ ROLLOUTS: TableSpec[Service] = TableSpec(
     haystack=lambda r, m: f"{r.name}\n{current_rollout(r, m).phase}\n{plain(_change(r, m))}",
     fault=_fault,
     detail=_detail,
-    empty=("No rollouts in the last hour.", "In Services, i changes the image and s scales."),
+    empty=("No rollouts in the last hour.", "In Services, press i to change the image or s to scale."),
     needs=frozenset({Kind.SERVICE}),
 )

@@ -23,11 +23,9 @@ MODES = {Mode.REPLICATED: "repl", Mode.GLOBAL: "global", Mode.REPLICATED_JOB: "j
 
 
 class ServiceRow(Value, frozen=True, kw_only=True):
-    """Service in a list; inside its stack's list the stack's prefix is muted."""
-
     service: Service
     in_stack: bool = False
-    """Whether the list is that of its stack."""
+    """Whether the table is scoped to the service's stack. The stack prefix is then muted."""
 
     @property
     def key(self) -> Key:
@@ -64,7 +62,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ServiceRow | None:
 
 
 def affected_services(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Returns changed services and those of changed tasks; a node change affects all rows."""
+    """Returns the keys of the service rows to rebuild after ``changes``, or ``None`` for all rows.
+
+    These are the changed services and the services of changed tasks. A node change affects all rows.
+    """
     keys: set[Key] = set()
     for key in changes.keys:
         if key.kind is Kind.SERVICE:
@@ -85,7 +86,7 @@ def health(service: Service, ctx: RenderContext) -> ServiceHealth:
 
 
 def replicas_cell(service: Service, ctx: RenderContext) -> Line:
-    """Formats ``3/4``, bold and coloured if replicas are missing."""
+    """Formats a service's running and desired replicas, such as ``3/4``; highlighted if some are missing."""
     h = health(service, ctx)
     if h.word == "complete":
         return ((f"{h.wanted}/{h.wanted}", ""),)
@@ -95,13 +96,13 @@ def replicas_cell(service: Service, ctx: RenderContext) -> Line:
 
 
 def state_line(service: Service, ctx: RenderContext) -> Line:
-    """Formats the state, with progress during a rollout: ``◐ updating 3/8``."""
+    """Formats a service's state, with its progress during an update: ``◐ updating 3/8``."""
     h = health(service, ctx)
     return health_state(h.word, f"updating {h.updated}/{h.wanted}" if h.word == "updating" and h.wanted else "")
 
 
 def ports_cell(service: Service) -> Line:
-    """Formats ``80 443``; host-mode ports are followed by ``host``."""
+    """Formats a service's published ports, such as ``80 443``. Host-mode ports are followed by ``host``."""
     out: list[tuple[str, str]] = []
     for port in sorted(service.ports, key=lambda p: (p.mode, p.published or p.target)):
         text = str(port.published or "auto") + ("" if port.protocol == "tcp" else f"/{port.protocol}")
@@ -222,8 +223,8 @@ SERVICES: TableSpec[ServiceRow] = TableSpec(
     haystack=_haystack,
     fault=_fault,
     record=_record,
-    printed="id name mode replicas state updated+ image networks+ ports reason+",
+    cli_columns="id name mode replicas state updated+ image networks+ ports reason+",
     detail=lambda r, m, cells: service_detail(r.service, m, cells),
-    empty=("No services in this swarm yet.", "n creates one, like docker service create."),
+    empty=("No services in this swarm yet.", "Press n to create one, like docker service create."),
     needs=frozenset({Kind.SERVICE}),
 )

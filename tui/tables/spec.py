@@ -21,7 +21,7 @@ from tui.text.span import Align, Cut, Line
 if TYPE_CHECKING:
     from backends.api import Json
     from backends.ssh.questions import Question
-    from backends.ssh.report import Reach
+    from backends.ssh.report import NodeAccessStatus
     from backends.traffic.flow import Traffic
     from tui.details.errors import LastLogLines
 
@@ -34,64 +34,76 @@ SortKey = str | float | int | tuple["SortKey", ...]
 
 @dataclass(frozen=True, slots=True)
 class RenderContext:
-    """Everything that rendering may depend on besides the row; injected so that tests are deterministic."""
+    """The inputs for rendering a table row or page: the cluster snapshot, the time and the display settings.
+
+    They are passed in rather than read from globals, so that tests are deterministic.
+    """
 
     snapshot: Snapshot
     now: float
     """Seconds since the epoch."""
     ascii: bool = False
-    """True where only ASCII may be drawn; pass to ``tui.look.symbols``."""
+    """Whether output is limited to ASCII; pass this to ``tui.look.symbols``."""
     keys: Mapping[str, str] = field(default_factory=dict)
-    """Remapped keys as shown in texts: ``{"l": "L"}``."""
+    """Maps default keys to the user's remapped keys, for key hints: ``{"l": "L"}``."""
     ssh_enabled: bool = False
-    """True where other nodes can be reached over SSH."""
-    reach: Mapping[str, Reach] = field(default_factory=dict)
+    """Whether other nodes can be reached over SSH."""
+    reach: Mapping[str, NodeAccessStatus] = field(default_factory=dict)
     """SSH state of other nodes, by node ID; absent until a node is first needed."""
     ssh_prompts: tuple[tuple[Question, int], ...] = ()
     """Open SSH prompts, each with the number of logins waiting on it."""
     history: Callable[[str], Sequence[Load]] = lambda _: ()
-    """Returns the recent load of a node, or of a container by its name in ``NodeLoad``."""
+    """Returns the recent resource usage samples of a node or container, given its node ID or short container ID."""
     joining: tuple[str, ...] = ()
     """Hosts that are still joining the swarm."""
     pending_confirmations: tuple[str, ...] = ()
-    """Titles of change confirmations that arrived too late to open automatically."""
+    """Titles of the deferred confirmation prompts that are waiting for the user to open them."""
     traffic: Callable[[bool], Traffic | None] = lambda _: None
     """Returns the latest traffic sample by service, or by task if passed true; ``None`` if there is none yet."""
     last_logs: Mapping[str, LastLogLines] = field(default_factory=dict)
-    """Last log lines of failed tasks, by task ID, as far as fetched."""
+    """The last log lines fetched so far for failed tasks, by task ID."""
     commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
-    """Equivalent commands built from the engine's data, without secrets, each with a note on what it omits."""
+    """Maps an object's key to the Docker command that recreates it, without secrets, and a note on omitted settings."""
 
     def hint(self, key: str) -> str:
-        """Returns the key to display, after remapping."""
+        """Returns the key to show in a key hint: the default ``key``, or the key that the user has bound instead."""
         return self.keys.get(key, key)
 
 
 class Column(Struct, Generic[R], frozen=True):
-    """Column of a list. Widths are cells; ``width`` 0 takes the rest (at most one per table)."""
+    """Definition of a table column.
+
+    Widths are in terminal cells. A ``width`` of 0 fills the remaining space; at most one column per table may use it.
+    """
 
     id: str
     title: str
     width: int
     cell: Callable[[R, RenderContext], Line | str]
-    """May return text of any length; the table truncates it."""
+    """Renders a row's cell. The table truncates text that is too long."""
     sort: Callable[[R, RenderContext], SortKey] | None = None
     align: Align = "l"
     cut: Cut = "r"
     keep: bool = False
-    """Never dropped for lack of space."""
+    """Whether the column is kept even when space runs out."""
     drop: int = 99
-    """Order in which columns are dropped; 1 goes first."""
+    """Order in which columns are dropped when space runs out; 1 is dropped first."""
     wide: bool = False
-    """Only with wide columns on (``^w``, or from 200 columns)."""
+    """Whether the column is shown only in wide mode (``^w``, or from 200 columns)."""
     sort_key: str = ""
     """The letter that sorts by this column when typed with Shift, e.g. ``"N"``."""
     descending: bool = False
-    """True if it sorts from high to low at first (ages, counts)."""
+    """Whether the initial sort direction is descending (ages, counts)."""
     narrow: int | None = None
-    """Width at fewer than 120 columns, where it differs."""
+    """Alternative width for terminals narrower than 120 columns."""
     group: str = ""
-    """While the table is sorted by a column of this group, all of the group's columns take priority, even wide ones."""
+    """Name of a group of related columns, such as the resource metrics.
+
+    While the table is sorted by one of them, the group's columns, even ``wide`` ones, are the last to be hidden for
+    lack of space.
+    """
+    wraps: bool = False
+    """Whether text that does not fit continues below the row. Requires ``cut="w"`` and ``TableSpec.under``."""
 
 
 class Detail(Struct, frozen=True):
@@ -100,18 +112,18 @@ class Detail(Struct, frozen=True):
     title: str
     lines: tuple[Line, ...]
     compact: tuple[Line, ...] = ()
-    """At most six rows for 80x24; if empty, the first rows of ``lines`` are used."""
+    """A version of at most six rows, for 80x24 terminals. If empty, the first rows of ``lines`` are used."""
     command: str = ""
     """The equivalent ``docker`` command; ``c`` copies it."""
     recreates: Key | None = None
-    """Set if ``command`` recreates this object and must first be built from the engine's data."""
+    """Key of the object that ``command`` recreates. If set, the object must be inspected to build the command."""
 
 
 class TableSpec(Struct, Generic[R], frozen=True):
-    """A list view. All callables are pure."""
+    """Definition of a table: its rows, columns, sort order, filters and detail pane. All callbacks must be pure."""
 
     id: str
-    """View id: ``services``."""
+    """ID of the view that shows the table, such as ``services``."""
     title: str
     kind: Kind | None
     """The kind of its rows, if they are snapshot objects; determines which actions apply."""
@@ -130,53 +142,66 @@ class TableSpec(Struct, Generic[R], frozen=True):
     If unset, any change rebuilds the whole table.
     """
     affected: Callable[[Snapshot, Location, Changes], Iterable[Key] | None] | None = None
-    """Keys of the rows that a change touches, or ``None`` for all. Default: the changed keys of ``kind``."""
+    """Returns the keys of the rows affected by a change, or ``None`` for all. Default: the changed keys of ``kind``."""
     depends: frozenset[Kind] = frozenset()
-    """Other kinds that rows are built from; a change of one rebuilds the table, unless ``affected`` narrows it."""
+    """Other kinds that rows are built from. A change to any of them rebuilds the table, unless ``affected`` limits the
+    update.
+    """
     order: tuple[str, ...] = ()
     """Column IDs of the default sort order."""
     group: Callable[[R, RenderContext], str | tuple[int, str]] | None = None
-    """Returns a row's group heading. Groups sort by their text, empty first, or by the accompanying number."""
+    """Returns a row's group heading, or (sort position, heading). Plain headings sort alphabetically, the empty one
+    first.
+    """
     under: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
-    """Further rows below a row (errors in full), given the width in cells."""
+    """Returns extra lines below a row, such as full errors, given the width in cells."""
     expanded: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
-    """If set, panes narrower than 100 cells expand only the selected row, using these lines instead of ``under``."""
+    """Returns the extra lines below the selected row in panes narrower than 100 cells.
+
+    In such panes it is used instead of ``under``, and the other rows show no extra lines.
+    """
     style: Callable[[R, RenderContext], str] | None = None
-    """A style for the whole row (past rows ``faint``), or empty."""
+    """Returns a style for the whole row, such as ``faint`` for replaced tasks, or an empty string."""
     filters: Mapping[str, Callable[[R, RenderContext], str]] = msgspec.field(default_factory=dict)
     """Named fields of the filter language (``state=``, ``label=``, ``node=``)."""
     measures: Mapping[str, Callable[[R, RenderContext], float]] = msgspec.field(default_factory=dict)
-    """Numeric filter fields (``cpu>50%``), in addition to the count columns."""
+    """Getters for the numeric fields that a filter can compare, as in ``cpu>50%``, by field name.
+
+    Columns that show counts can be compared without being listed here.
+    """
     haystack: Callable[[R, RenderContext], str] | None = None
     """Text searched by a bare word in the filter, one field per line; default: the texts of all columns."""
     fault: Callable[[R, RenderContext], bool] = lambda _, __: False
-    """True for rows with a problem (faults only, ``F2``); by default none."""
+    """Returns whether a row has a problem. Only such rows are shown in faults-only mode (``F2``)."""
     record: Callable[[R, RenderContext], Record] | None = None
     """Returns a row as JSON for scripts.
 
     The fields are documented in ``docs/headless.md``; their names, order and types are stable.
     """
-    printed: str = ""
-    """Columns of the headless table: record fields, or those derived by ``tui.headless.columns``.
+    cli_columns: str = ""
+    """Space-separated columns that the command-line interface prints for this table.
 
-    ``+`` marks columns shown only with ``--wide``.
+    Each is a field of ``record`` or is derived by ``tui.headless.columns``. ``+`` marks columns shown only with
+    ``--wide``.
     """
     detail: Callable[[R, RenderContext, int], Detail] | None = None
-    """Its detail at a width in cells."""
+    """Returns a row's detail, given the width in cells."""
     note: Callable[[RenderContext, Location], str] | None = None
-    """Text beside the count in the title: ``70 on 6 of 8 nodes``."""
+    """Returns text to show after the row count in the table's title, such as ``on 6 of 8 nodes``."""
     footer: Callable[[RenderContext, Location, int], Sequence[Line]] | None = None
     """Returns rows pinned below the table (unconnected nodes, legends), given the width in cells."""
     empty: tuple[str, str] = ("Empty.", "")
-    """The empty state: a bold title and a hint."""
+    """The bold title and the hint that are shown when the table has no rows."""
     empty_override: Callable[[RenderContext], tuple[str, str] | None] | None = None
-    """Returns a context-dependent empty state, or ``None`` to use ``empty``."""
+    """Returns a (title, hint) to show when the table has no rows, or ``None`` to use the default in ``empty``."""
     needs: frozenset[Kind] = frozenset()
-    """Kinds that must be loaded before the table counts as empty; passed to ``Cluster.watch``."""
-    follows: bool = False
+    """Object kinds that must load before the table can show its empty state; passed to ``Cluster.watch``."""
+    cursor_stays_on_top: bool = False
     """Whether the cursor stays on the first row (newest, worst) until the user moves it.
 
-    In other tables it does so only until their data has loaded.
+    If false, the cursor stays on the first row only until the data has loaded.
     """
     live: bool = True
     """Whether rows show ages, so that visible cells must be refreshed as time passes."""
+    fixed_columns: bool = False
+    """Whether column widths are fixed instead of fitted to the content, because the user configured them."""

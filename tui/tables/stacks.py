@@ -17,7 +17,10 @@ _DEPLOY_TOOLS = (("com.docker.stack.image", "docker stack deploy"), ("com.docker
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Changed stacks, and those of changed services and tasks."""
+    """Returns the keys of the stack rows to rebuild after ``changes``, or ``None`` for all rows.
+
+    These are the changed stacks, and the stacks of changed services and tasks.
+    """
     keys: set[Key] = set()
     for key in changes.keys:
         if key.kind is Kind.STACK:
@@ -91,7 +94,7 @@ STACKS: TableSpec[Stack] = TableSpec(
     },
     fault=lambda r, m: any(severity(word) in ("err", "warn") for word in stack_state_counts(r, m)),
     record=_record,
-    printed="name state replicas services age networks configs+ secrets+",
+    cli_columns="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,
     empty=("No stacks in this swarm yet.", "docker stack deploy -c FILE NAME deploys one."),
     needs=frozenset({Kind.SERVICE, Kind.NETWORK}),

@@ -30,7 +30,7 @@ _N = TypeVar("_N", Volume, Image)
 
 
 def _users_column(width: int) -> Column[Any]:
-    """Services and containers that use it."""
+    """Returns the USED BY column, which lists the services and containers that use each row's object."""
 
     def count(item: _Any, ctx: RenderContext) -> int:
         users = relations(ctx.snapshot).users(item.key)
@@ -52,7 +52,11 @@ def _used(item: _Any, ctx: RenderContext) -> str:
 
 
 def _users(item: _Any, ctx: RenderContext) -> Record:
-    """Returns the JSON fields for the object's users, omitting containers that belong to those services."""
+    """Returns the ``services`` and ``containers`` JSON fields, which name the users of a volume, image, config or
+    secret.
+
+    Containers that belong to one of the listed services are omitted.
+    """
     users = relations(ctx.snapshot).users(item.key)
     names = user_names(item.key, ctx.snapshot)
     count = len(users.services)
@@ -104,7 +108,11 @@ def _swarm_record(item: Config | Secret, ctx: RenderContext) -> Record:
 
 
 def _affected(kind: Kind, users: frozenset[Kind]) -> Callable[[Snapshot, Location, Changes], Iterable[Key] | None]:
-    """Changed objects of the kind, or all after a change of ``users``, which may use any of them."""
+    """Returns a callback that tells which table rows to rebuild after a cluster change.
+
+    The callback returns the keys of the changed objects of ``kind``, or ``None`` (all rows) if an object of a kind in
+    ``users`` changed.
+    """
 
     def affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
         if any(key.kind in users for key in changes.keys):
@@ -152,7 +160,7 @@ def _per_node_table(
             "label": lambda r, m: labels_text(r.labels),
         },
         record=record,
-        printed=printed,
+        cli_columns=printed,
         detail=detail,
         style=lambda r, m: stale_style(r.node_id, m),
         note=coverage_note,
@@ -170,7 +178,7 @@ VOLUMES: TableSpec[Volume] = _per_node_table(
         node_column(10, lambda r: r.node_id),
         text_column("driver", "DRIVER", 8, lambda r, m: r.driver, "muted", drop=2, sort_key="I"),
         _users_column(26),
-        Column("path", "DATA IN", 34, lambda r, m: muted(r.mountpoint), cut="m", wide=True),
+        Column("path", "MOUNTPOINT", 34, lambda r, m: muted(r.mountpoint), cut="m", wide=True),
         labels_column(lambda r: r.labels),
         age_column("age", "AGE", 4, lambda r: r.created, drop=3, sort_key="B"),
     ),
@@ -178,7 +186,7 @@ VOLUMES: TableSpec[Volume] = _per_node_table(
     volume_detail,
     _volume_record,
     "name node driver age used mountpoint+ labels+",
-    "Create one with docker volume create; services create theirs.",
+    "Create one with docker volume create; services create them automatically.",
 )
 
 IMAGES: TableSpec[Image] = _per_node_table(
@@ -200,7 +208,7 @@ IMAGES: TableSpec[Image] = _per_node_table(
         count_column("size", "SIZE", 9, lambda r, m: r.size, lambda r, m: size(r.size), keep=True, sort_key="Z"),
         _users_column(24),
         Column("id", "ID", 12, lambda r, m: muted(r.image_id.removeprefix("sha256:")[:12]), drop=1),
-        Column("tags", "MORE TAGS", 24, lambda r, m: muted(", ".join(r.tags[1:])), wide=True),
+        Column("tags", "OTHER TAGS", 24, lambda r, m: muted(", ".join(r.tags[1:])), wide=True),
         age_column("age", "AGE", 4, lambda r: r.created, drop=4, sort_key="B"),
     ),
     {
@@ -211,7 +219,7 @@ IMAGES: TableSpec[Image] = _per_node_table(
     image_detail,
     _image_record,
     "id node size age name used labels+",
-    "Pull one with docker pull; services pull theirs.",
+    "Pull one with docker pull; services pull them automatically.",
 )
 
 
@@ -258,7 +266,7 @@ def _swarm_table(kind: Kind, objects: Callable[[Snapshot], Mapping[str, _S]]) ->
             "id": lambda r, m: r.id,
         },
         record=_swarm_record,
-        printed="id name stack age used labels+",
+        cli_columns="id name stack age used labels+",
         detail=data_detail,
         empty=(f"No {kind.value}s in this swarm yet.", f"docker {kind.value} create NAME FILE creates one."),
         needs=frozenset({kind, Kind.SERVICE}),

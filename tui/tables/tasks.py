@@ -1,4 +1,4 @@
-"""The lists of tasks: of the whole swarm, of a node, and by slot of one service."""
+"""The task tables: for the whole swarm, for one node, and for one service by slot."""
 
 from __future__ import annotations
 
@@ -32,17 +32,15 @@ MAX_INLINE_ERROR = 23
 
 
 class TaskRow(Value, frozen=True, kw_only=True):
-    """A task with its error and whether it is current."""
-
     task: Task
     name: str
-    """``shop_worker.3``."""
+    """The task's name, such as ``shop_worker.3``."""
     past: bool
     """Whether the task was replaced in its slot, or the slot is no longer needed."""
     error: str = ""
     """The error to show in full: the task's own, or its predecessor's while it is restarting."""
     same_error_as: str = ""
-    """The row that already shows the same error (``slot 3``), so that it is not repeated."""
+    """Label of another row that already shows this task's error, such as ``slot 3``. The error is then not repeated."""
 
     @property
     def key(self) -> Key:
@@ -55,7 +53,10 @@ _CACHE: dict[str, tuple[Sequence[Task], _TaskStatuses]] = {}
 
 
 def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
-    """Classifies the tasks of a service; cached until one of them changes."""
+    """Maps the ID of each task of a service to its ``past``, ``error`` and ``same_error_as`` values for ``TaskRow``.
+
+    The result is cached until one of the tasks changes.
+    """
     tasks = relations(snapshot).tasks_of(service_id)
     cached = _CACHE.get(service_id)
     if cached is not None and cached[0] is tasks:
@@ -86,13 +87,16 @@ def _task_statuses(service_id: str, snapshot: Snapshot) -> _TaskStatuses:
         error_key = fingerprint(text)
         statuses[task.id] = (task.id not in current, text, first_shown.get(error_key, "") if text else "")
         if text:
-            first_shown.setdefault(error_key, f"slot {task.slot}" if task.slot else "the one above")
+            first_shown.setdefault(error_key, f"slot {task.slot}" if task.slot else "the task above")
     _CACHE[service_id] = (tasks, statuses)
     return statuses
 
 
 def _current_task(mates: Sequence[Task]) -> Task | None:
-    """Returns a slot's current task, or ``None`` if nothing should run in it and nothing failed there."""
+    """Returns the current task among all the tasks of one replica slot (``mates``).
+
+    Returns ``None`` if the slot is no longer in use, unless its last task failed or completed.
+    """
     desired = [t for t in mates if t.desired_state not in ("shutdown", "remove")]
     newest = max([t for t in desired if not t.is_over] or desired or mates, key=lambda t: t.created or 0.0)
     return newest if desired or newest.failed or newest.state == "complete" else None
@@ -145,9 +149,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> TaskRow | None:
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
-    """Returns changed tasks and their siblings, since which are past and which shows an error may have changed.
+    """Returns the keys of the task rows to rebuild after ``changes``, or ``None`` for all rows.
 
-    A service change affects all of its tasks, a node change all rows (names, restart delays).
+    A changed task or service affects all tasks of that service, since their rows refer to each other. A node change
+    affects all rows.
     """
     keys: set[Key] = set()
     for key in changes.keys:
@@ -174,7 +179,7 @@ def _error_cell(row: TaskRow, ctx: RenderContext) -> Line:
 
 
 def _under(row: TaskRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Reason why a task does not run, and its error in full."""
+    """Returns the lines below a row: why the task is not running, and its full error."""
     task_note = "" if row.past else note(row.task, ctx, row.same_error_as)
     rows: list[Line] = [((part, "muted"),) for part in wrap(task_note, cells)]
     if row.error and not row.same_error_as and not (row.past and width(row.error) <= MAX_INLINE_ERROR):
@@ -331,9 +336,9 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     ),
     fault=_fault,
     record=_record,
-    printed="id name node state desired since container+ image+ error",
+    cli_columns="id name node state desired since container+ image+ error",
     detail=lambda r, m, cells: task_detail(r.task, m, cells),
-    empty=("No tasks in this swarm yet.", "Create a service to get some."),
+    empty=("No tasks in this swarm yet.", "Create a service to run tasks."),
     needs=frozenset({Kind.TASK, Kind.SERVICE, Kind.NODE}),
 )
 

@@ -1,4 +1,4 @@
-"""The busiest containers of the whole swarm, with the nodes below them."""
+"""The ``:top`` table: the busiest containers of the whole swarm, followed by each node's resource usage."""
 
 from __future__ import annotations
 
@@ -28,7 +28,9 @@ _GRAPH = 10
 
 
 class TaskLoadRow(ContainerRow, frozen=True, kw_only=True):
-    """A container known only from its task: the node is reachable, but its engine is not."""
+    """A container row built from the container's task, for a node that reports metrics but whose engine is not
+    connected.
+    """
 
     task: Task
 
@@ -77,7 +79,7 @@ def _memory_gauge(row: ContainerRow, ctx: RenderContext) -> Line:
 
 
 def _record(row: ContainerRow, ctx: RenderContext) -> Record:
-    """JSON of a container's load: CPU in percent of one core, the rest in bytes or bytes a second."""
+    """Returns a container's load as JSON: CPU in percent of one core, other metrics in bytes or bytes per second."""
     load = load_of(ctx.snapshot, row.key)
     assert load is not None
     return {
@@ -96,9 +98,9 @@ def _record(row: ContainerRow, ctx: RenderContext) -> Record:
 
 
 def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-    """Lists nodes without metrics and why, the sampling cost, then each node's CPU, memory and free disk.
+    """Renders the lines below the ``:top`` table: nodes without metrics, the sampling overhead, and each node's usage.
 
-    Nodes that are short of resources come first.
+    Usage covers CPU, memory and free disk space. Nodes that are low on resources come first.
     """
     snapshot = ctx.snapshot
     unread = [*unconnected_rows(ctx, location, Kind.CONTAINER, cells)]
@@ -106,21 +108,25 @@ def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]
         node_load, name, link = snapshot.load.get(id, NodeLoad()), snapshot.node_name(id), snapshot.links.get(id)
         if not node_load.at and (link is None or link.state is LinkState.LIVE):
             why = (
-                f"  not read: {node_load.problem.removeprefix(f'{name}: ')}" if node_load.problem else "  not read yet"
+                f"  no metrics: {node_load.problem.removeprefix(f'{name}: ')}"
+                if node_load.problem
+                else "  no metrics yet"
             )
             unread.append(line((f"{sym('unknown')} {name}", "muted"), why))
-    read = [(snapshot.node_name(id), one) for id, one in snapshot.load.items() if one.at]
-    read.sort(key=lambda one: (not _is_short_of_resources(one[1]), one[1].disk_free / (one[1].disk or 1), one[0]))
-    rows = [_node(name, one) for name, one in read]
+    read = [(snapshot.node_name(id), entry) for id, entry in snapshot.load.items() if entry.at]
+    read.sort(
+        key=lambda entry: (not _is_short_of_resources(entry[1]), entry[1].disk_free / (entry[1].disk or 1), entry[0])
+    )
+    rows = [_node(name, entry) for name, entry in read]
     if read:
-        costliest = max((one for _, one in read), key=lambda one: one.cost)
+        costliest = max((entry for _, entry in read), key=lambda entry: entry.cost)
         where = "" if len(read) == 1 else " at most"
-        rows.insert(0, ((f"read {sampling_summary(costliest)}{where}", "muted"),))
+        rows.insert(0, ((f"sampled {sampling_summary(costliest)}{where}", "muted"),))
     return [*unread, *rows]
 
 
 def _note(ctx: RenderContext, location: Location) -> str:
-    """Returns ``on 2 of 3 nodes``, counting those with metrics."""
+    """Returns the number of nodes that have reported metrics, as in ``on 2 of 3 nodes``."""
     nodes = ctx.snapshot.nodes
     return f"on {sum(one.at > 0 for one in ctx.snapshot.load.values())} of {len(nodes)} nodes" if nodes else ""
 
@@ -136,7 +142,7 @@ def _node(name: str, node: NodeLoad) -> Line:
         parts += [fit(metric_line(percent(busy), busy >= 90), 7, "r"), line((f" of {node.cores} cpu", "muted"))]
         parts += [fit(metric_line(percent(used), used >= 90), 9, "r"), line((f" of {size(node.memory)}", "muted"))]
     else:
-        parts.append((("  its own load takes Python or awk there", "muted"),))
+        parts.append((("  node metrics require Python or awk on the node", "muted"),))
     if node.disk:
         parts += [
             fit(metric_line(size(node.disk_free), node.disk_pressure), 12, "r"),
@@ -156,7 +162,7 @@ TOP = replace(
     columns=(
         text_column("name", "NAME", 22, lambda r, m: r.name, cut="m", keep=True, sort_key="N", narrow=18),
         node_column(10, lambda r: r.container.node_id),
-        Column("past", "LAST", _GRAPH, _cpu_history, drop=2, group=LOAD),
+        Column("past", "HISTORY", _GRAPH, _cpu_history, drop=2, group=LOAD),
         *_LOAD[:2],
         Column("share", "MEM LIMIT", _GRAPH, _memory_gauge, drop=1, group=LOAD),
         *_LOAD[2:],
@@ -167,7 +173,7 @@ TOP = replace(
     detail=_detail,
     note=_note,
     footer=_nodes,
-    printed="name service+ node cpu memory memory_limit+ rx tx read write pids",
-    follows=True,
-    empty=("No figures yet.", "They come a second after the nodes are reached."),
+    cli_columns="name service+ node cpu memory memory_limit+ rx tx read write pids",
+    cursor_stays_on_top=True,
+    empty=("No metrics yet.", "They appear a second after the nodes are connected."),
 )

@@ -45,7 +45,7 @@ def _detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
 
 
 def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
-    """Explains what data is missing and why; shortened in narrow panes."""
+    """Returns the lines below the traffic table that explain which connection data is missing and why."""
     traffic = ctx.traffic(False)
     if traffic is None:
         return ()
@@ -55,10 +55,10 @@ def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
     rows: list[Line] = []
     for reason, names in nodes.items():
         sign, tone = ("", "muted") if reason == NO_RESPONSE_YET else (f"{sym('look')} ", "warn")
-        rows += wrap_line(((f"{sign}not read: {listing(sorted(names))}: {reason}", tone),), cells, indent=2)
+        rows += wrap_line(((f"{sign}no data: {listing(sorted(names))}: {reason}", tone),), cells, indent=2)
     if traffic.unattributed and (cells >= _WIDE_FOOTER or not rows):
         count = plural(traffic.unattributed, "connection")
-        rows.append(muted(f"{count} not listed: it cannot be told whose they were"))
+        rows.append(muted(f"{count} not listed: could not be attributed to a container"))
     return rows
 
 
@@ -71,8 +71,8 @@ def _empty(ctx: RenderContext) -> tuple[str, str] | None:
     traffic = ctx.traffic(False)
     unread = traffic is not None and traffic.missing and not traffic.since
     if traffic is not None and unread and any(reason == NO_RESPONSE_YET for _, reason in traffic.missing):
-        return "The nodes are being asked.", "Connections come a few seconds after the page was opened."
-    return ("No node's connections can be read.", "Below stands why.") if unread else None
+        return "Querying the nodes.", "Connections appear a few seconds after the page opens."
+    return ("Cannot read connections on any node.", "See below for the reasons.") if unread else None
 
 
 def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | None:
@@ -80,21 +80,21 @@ def _affected(_: Snapshot, __: Location, changes: Changes) -> Iterable[Key] | No
 
 
 def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *, pairs: bool) -> TableSpec[TrafficRow]:
-    """Builds the table for a session. With ``pairs`` it has a column for each end, otherwise one for the peer."""
+    """Builds the traffic table. With ``pairs``, it has CLIENT and SERVER columns; otherwise a single PEER column."""
     first: tuple[Column[TrafficRow], ...] = (
-        Column("caller", "WHO", 24, _peer, lambda r, m: r.names[2], cut="m", keep=True, sort_key="N", narrow=22),
+        Column("caller", "PEER", 24, _peer, lambda r, m: r.names[2], cut="m", keep=True, sort_key="N", narrow=22),
     )
     if pairs:
         first = (
-            text_column("caller", "CALLER", 18, lambda r, m: r.names[0], cut="m", keep=True, sort_key="N", narrow=14),
-            text_column("called", "CALLED", 21, lambda r, m: r.names[1], cut="m", keep=True, sort_key="I", narrow=14),
+            text_column("caller", "CLIENT", 18, lambda r, m: r.names[0], cut="m", keep=True, sort_key="N", narrow=14),
+            text_column("called", "SERVER", 21, lambda r, m: r.names[1], cut="m", keep=True, sort_key="I", narrow=14),
         )
     return TableSpec(
         id="traffic",
         title="Traffic",
         kind=None,
         rows=rows,
-        subject=lambda r: r.other.key,
+        subject=lambda r: r.peer.key,
         affected=_affected,
         columns=(
             *first,
@@ -111,7 +111,7 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
             ),
             count_column(
                 "now",
-                "NOW",
+                "OPEN",
                 5,
                 lambda r, m: r.flow.now,
                 lambda r, m: _count(r.flow.now, r, ""),
@@ -127,26 +127,28 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
                 keep=True,
             ),
             text_column(
-                "over", "OVER", 16, lambda r, m: r.flow.network, "muted", cut="m", drop=2, sort_key="W", narrow=12
+                "over", "NETWORK", 16, lambda r, m: r.flow.network, "muted", cut="m", drop=2, sort_key="W", narrow=12
             ),
-            text_column("how", "HOW", 0, lambda r, m: r.how, "muted", drop=1),
+            text_column("how", "DETAILS", 0, lambda r, m: r.via_text, "muted", drop=1),
         ),
         order=("recent", "caller", "called"),
-        group=lambda r, m: r.part,
+        group=lambda r, m: r.section,
         filters={
             "caller": lambda r, m: r.names[0],
             "called": lambda r, m: r.names[1],
             "port": lambda r, m: str(r.flow.port),
             "network": lambda r, m: r.flow.network,
         },
-        haystack=lambda r, m: f"{r.names[0]}\n{r.names[1]}\n{r.flow.port}/{r.flow.protocol}\n{r.flow.network}\n{r.how}",
+        haystack=lambda r, m: (
+            f"{r.names[0]}\n{r.names[1]}\n{r.flow.port}/{r.flow.protocol}\n{r.flow.network}\n{r.via_text}"
+        ),
         fault=lambda r, m: r.fault,
         detail=_detail,
         note=_since,
         footer=_gaps,
-        empty=("No connections yet.", "Each node is asked every few seconds while this page is open."),
+        empty=("No connections yet.", "Each node is polled every few seconds while this page is open."),
         empty_override=_empty,
-        follows=True,
+        cursor_stays_on_top=True,
         live=False,
     )
 

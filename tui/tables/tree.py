@@ -29,10 +29,10 @@ _KINDS = frozenset(
 
 
 class TreeRow(Value, frozen=True, kw_only=True):
-    """An object at one position in the tree; it may appear at several."""
+    """A row of the tree of stacks, services and their resources. The same object may appear in several rows."""
 
     key: Key
-    """Key of the row, not of the object."""
+    """A synthetic row key, distinct from the object's key."""
     object_key: Key
     position: tuple[int, ...]
     """The index among siblings at each level, from the root down."""
@@ -80,7 +80,7 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterator[TreeRow]:
 
 
 def _state(row: TreeRow, ctx: RenderContext) -> Line | str:
-    """Returns the state cell from the table of the object's kind."""
+    """Renders an object's STATE cell as it appears in the table for its kind, such as the services table."""
     from tui.tables.registry import TABLES
 
     table = TABLES[f"{row.object_key.kind.value}s"]
@@ -128,6 +128,6 @@ TREE: TableSpec[TreeRow] = TableSpec(
     order=("name",),
     detail=lambda r, m, cells: describe(r.object_key, m, cells) or Detail("", ()),
     filters={"name": _name, "kind": lambda r, m: r.object_key.kind.value, "state": _state_text},
-    empty=("Nothing belongs together here.", "docker stack deploy, or n in Services, makes what does."),
+    empty=("No stacks or services yet.", "Run docker stack deploy, or press n in Services."),
     needs=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONFIG, Kind.SECRET, Kind.VOLUME}),
 )

@@ -21,7 +21,7 @@ _NARROW = 100
 
 
 def coverage_note(ctx: RenderContext, location: Location) -> str:
-    """Returns ``on 6 of 8 nodes``; empty if there is only one node or the table is scoped to one."""
+    """Returns how many nodes a table covers, such as ``on 6 of 8 nodes``; empty if only one node is relevant."""
     snapshot = ctx.snapshot
     if len(snapshot.nodes) < 2 or (location.scope and location.scope[-1].kind is Kind.NODE):
         return ""
@@ -30,14 +30,15 @@ def coverage_note(ctx: RenderContext, location: Location) -> str:
 
 
 def stale_style(node_id: str, ctx: RenderContext) -> str:
-    """Dims the rows of nodes that no longer respond."""
+    """Returns the style for a node's rows: ``faint`` if the node no longer responds, otherwise empty."""
     return "faint" if is_stale(node_id, ctx) else ""
 
 
 def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: int) -> Sequence[Line]:
-    """Lists the unconnected nodes in scope, each with its reason and a key hint.
+    """Returns the lines below a table that list the nodes whose objects are missing because they are not connected.
 
-    Nodes that are waiting on a prompt come first, then the worst.
+    Each line has the reason and a key hint. Nodes that are waiting on a prompt come first; the rest are sorted by
+    severity.
     """
     snapshot = ctx.snapshot
     rows: list[tuple[int, str, tuple[Line, Line]]] = []
@@ -59,14 +60,14 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
     out = [_fitted(why, key, cells) for _, _, (why, key) in shown]
     if len(rows) > len(shown):
         text = f"  {plural(len(rows) - len(shown), 'more node')}"
-        out.append(_fitted(((text, "muted"),), ((ctx.hint("2"), "strong bold"), (" lists them", "muted")), cells))
+        out.append(_fitted(((text, "muted"),), ((ctx.hint("2"), "strong bold"), (" list nodes", "muted")), cells))
     if never:
         names = ", ".join(sorted(never)[:MAX_ROWS]) + (
             f" and {len(never) - MAX_ROWS} more" if len(never) > MAX_ROWS else ""
         )
-        out.append(
-            cut_line((("? ", "muted"), (f"not asked{' yet' if ctx.ssh_enabled else ''}: {names}", "muted")), cells)
-        )
+        any_up = any(node.state != "down" and node.name in never for node in snapshot.nodes.values())
+        state = "not connected" + (" yet" if ctx.ssh_enabled else ", SSH is off" if any_up else "")
+        out.append(cut_line((("? ", "muted"), (f"{state}: {names}", "muted")), cells))
     return out
 
 
@@ -88,7 +89,7 @@ def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> str:
 
 
 def _fitted(why: Line, key: Line, cells: int) -> Line:
-    """Truncates the reason to leave room for the key hint."""
+    """Joins a message (``why``) and a key hint into one line, truncating the message to fit ``cells``."""
     room = cells - line_width(key) - (3 if key else 0)
     if room < 20 or not key:
         return cut_line(why, cells)

@@ -54,25 +54,27 @@ def ssh_connection(environ: Mapping[str, str], descriptor: int) -> str:
 
 
 class Backlog:
-    """Counts the bytes written, and queries the kernel only after ``MAX_BYTES``."""
+    """Estimates how much terminal output has not yet reached the user's SSH client.
+
+    Queries the kernel only once ``MAX_BYTES`` have been written.
+    """
 
     def __init__(self, progress: Callable[[], tuple[int, int]]) -> None:
-        """``progress``: see :func:`tcp_progress`."""
+        """``progress`` returns the acknowledged and queued bytes, like :func:`tcp_progress`."""
         self._progress = progress
         self._undelivered = 0
         """Bytes that may still be in flight."""
         self._end = 0
-        """Stream offset at which those bytes end, while waiting for them.
+        """The TCP stream offset at which our undelivered output ends; set while waiting for its delivery.
 
-        Later data from another session on the connection, such as a copy over the same ``ControlMaster``, is not waited
-        for.
+        Data after this offset, such as a file copy sharing the same ``ControlMaster`` connection, is ignored.
         """
 
     def add(self, size: int) -> None:
         self._undelivered += size
 
     def is_long(self) -> bool:
-        """Returns whether the next frame should wait."""
+        """Returns whether so much output is undelivered that the next frame should be delayed."""
         if self._undelivered > MAX_BYTES:
             arrived, waiting = self._progress()
             self._end = self._end or arrived + waiting

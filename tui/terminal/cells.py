@@ -26,32 +26,36 @@ _KNOWN = re.compile(f"[^{UNKNOWN}]+")
 
 
 class Cells(NamedTuple):
-    """Characters, and a parallel string with each one's style mark."""
+    """A run of terminal cells, stored as two strings of equal length.
+
+    ``text`` holds each cell's character, and ``marks`` holds each cell's one-character style ID.
+    """
 
     text: str = ""
     marks: str = ""
 
     def part(self, start: int, end: int) -> Cells:
-        """Returns the cells [start, end), padded with unknown cells."""
+        """Returns the cells [start, end). Positions past the last cell are filled with the ``UNKNOWN`` placeholder."""
         return Cells(
             self.text[start:end].ljust(end - start, UNKNOWN), self.marks[start:end].ljust(end - start, UNKNOWN)
         )
 
     def put(self, start: int, new: Cells) -> Cells:
-        """Returns these cells with ``new`` written over them."""
+        """Returns a copy of these cells with ``new`` written over them from index ``start``."""
         before, end = self.part(0, start), start + len(new.text)
         return Cells(before.text + new.text + self.text[end:], before.marks + new.marks + self.marks[end:])
 
 
 class Styles:
-    """Assigns each style a one-character mark, and parses text into cells.
+    """Parses text with ANSI style codes into terminal cells, giving each distinct style a one-character ID (a "mark").
 
-    A blank gets the mark of the visible part of its style, usually just the background.
+    For a space, attributes that would be invisible are dropped from the style first, which usually leaves only the
+    background.
     """
 
     def __init__(self) -> None:
         self.of: dict[str, str] = {}
-        """Style of each mark."""
+        """Maps each mark (one-character style ID) to its style."""
         self._marks: dict[str, str] = {}
         self._texts: dict[str, Cells | None] = {}
 
@@ -63,11 +67,14 @@ class Styles:
         return mark
 
     def blank(self, mark: str) -> str:
-        """Returns the mark of a blank in the style of ``mark``."""
+        """Returns the style ID to use for a space, given the style ID ``mark`` of the text around it.
+
+        Attributes that are invisible on a space, such as the foreground colour, are dropped.
+        """
         return self.mark(blank_style(self.of[mark]))
 
     def cells(self, text: str) -> Cells | None:
-        """Parses text. Returns ``None`` if it contains anything but styles and single-width characters."""
+        """Parses text with ANSI style codes into cells. Returns ``None`` if any character's width is uncertain."""
         if text in self._texts:
             return self._texts[text]
         if len(self._texts) >= _CACHE_SIZE:
@@ -90,14 +97,15 @@ class Styles:
 
 
 def width(text: str) -> int:
-    """Returns the width that Textual assumes for styled text."""
+    """Returns the width of ``text`` in terminal cells, ignoring its ANSI style codes."""
     return fit.width(_STYLE.sub("", text))
 
 
 def differing(old: Cells, new: Cells) -> Iterator[tuple[int, Cells]]:
-    """Yields (start, cells) for each run in which the known cells of ``new`` differ from ``old``.
+    """Yields (start, cells) for each run of cells in which ``new`` differs from ``old``.
 
-    Nearby runs are merged. Runs cover whole words, for the sake of recordings and screen readers.
+    ``UNKNOWN`` placeholders in ``new`` are skipped. Nearby runs are merged. Runs are extended to whole words, so that
+    terminal recordings and screen readers get readable text.
     """
     if old == new:
         return

@@ -17,12 +17,12 @@ _TMUX_TIMEOUT = 3.0
 
 
 def wrapped(text: str, environ: Mapping[str, str]) -> str:
-    """Returns OSC 52 wrapped for the enclosing tmux or screen; empty if there is none."""
+    """Returns the OSC 52 copy sequence, wrapped for tmux or GNU screen; empty if not running inside either."""
     return passthrough(f"\x1b]52;c;{base64.b64encode(text.encode()).decode()}\a", environ)
 
 
 def passthrough(code: str, environ: Mapping[str, str]) -> str:
-    """Wraps a sequence so that the enclosing tmux or screen forwards it to the terminal; empty if there is none."""
+    """Wraps an escape sequence so that tmux or GNU screen forwards it; empty if not running inside either."""
     term = environ.get("TERM", "")
     if environ.get("TMUX") or term.startswith("tmux"):
         # Forwarded by tmux before 3.3, and with ``allow-passthrough on``.
@@ -33,25 +33,28 @@ def passthrough(code: str, environ: Mapping[str, str]) -> str:
 
 
 async def copy_and_report(text: str, what: str, environ: Mapping[str, str]) -> str:
-    """Passes text to the enclosing tmux, if any, and returns a message on how far it got."""
-    name = what or "it"
+    """Copies text through tmux if running inside it, and returns a status message for the user.
+
+    ``what`` names the text in the message, such as ``the fingerprint``.
+    """
+    name = what or "text"
     if environ.get("TMUX"):
         if await _tmux(text, "load-buffer", "-w", "-") is None:
-            return f"sent {name}; tmux before 3.2 passes it on with set-clipboard on"
+            return f"copied {name} if set-clipboard is on (tmux < 3.2)"
         client = (await _tmux("", "display-message", "-p", "#{client_termname} #{client_termfeatures}") or "").split()
         if not any("clipboard" in word.split(",") for word in client[1:]):
-            return f"copied {name} to tmux alone: its prefix, then ] pastes"
+            return f"copied {name} to the tmux buffer only; paste with prefix, then ]"
         term = client[0]
     else:
         # On another machine or under sudo, only the terminal's name is available.
         term = "" if environ.get("STY") else environ.get("TERM", "")
     if term.startswith(("tmux", "screen")):
-        return f"sent {name}; a tmux outside passes it on with set-clipboard on"
+        return f"copied {name} if outer tmux has set-clipboard on"
     return f"copied {what}".strip()
 
 
 async def _tmux(text: str, *args: str) -> str | None:
-    """Runs a tmux command and returns its output; ``None`` where it fails."""
+    """Runs a tmux command and returns its output, or ``None`` if it fails."""
     pipe, null = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     try:
         process = await asyncio.create_subprocess_exec("tmux", *args, stdin=pipe, stdout=pipe, stderr=null)

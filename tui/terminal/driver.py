@@ -40,9 +40,9 @@ _ESCAPE_DELAY, _LONGEST_WAIT = 0.04, 1.0
 
 
 class _TerminalWriter:
-    """Standard output as a file for Textual's writer.
+    """File-like wrapper of standard output for Textual's writer thread.
 
-    Always writes UTF-8, whatever the locale (other terminals are sent only ASCII). Never raises: if the terminal has
+    Always writes UTF-8; terminals with other encodings only ever receive ASCII. Never raises: if the terminal has
     closed, it calls ``on_closed`` and drops further output.
     """
 
@@ -87,7 +87,7 @@ class HandoverDriver(LinuxDriver):
 
     _handed_over = False
     _handing_over = False
-    """Whether the handover is in progress."""
+    """Whether the terminal is currently being handed over to another program."""
     _finishing: asyncio.Task[None] | None = None
 
     def __init__(
@@ -102,12 +102,12 @@ class HandoverDriver(LinuxDriver):
         self._file = cast("TextIOWrapper[Any]", _TerminalWriter(1, self._on_terminal_closed))
 
     def write(self, data: str) -> None:
-        """Writes, or drops output that would corrupt the shell's screen. Everything is repainted on return."""
+        """Writes ``data``, or drops it while a shell has the terminal. The screen is repainted when the app resumes."""
         if not self._handed_over:
             super().write(data)
 
     def flush(self) -> None:
-        """Does nothing: the writer thread flushes, and there is none during a handover."""
+        """Does nothing: Textual's writer thread flushes the output itself."""
 
     def start_application_mode(self) -> None:
         """Takes over the terminal and installs signal handlers for a clean shutdown."""
@@ -119,10 +119,10 @@ class HandoverDriver(LinuxDriver):
                     self._loop.add_signal_handler(number, self._shut_down, 128 + number)
 
     def disable_input(self) -> None:
-        """Stops reading input.
+        """Stops reading terminal input.
 
-        At exit, replies to terminal queries must not leak into the parent shell. In a handover, pending input is left
-        for the program that gets the terminal.
+        At exit, pending input is discarded so that replies to terminal queries do not leak into the parent shell. When
+        the terminal is handed to a shell or editor, pending input is left for that program.
         """
         self._stop.send(b".")
         if self._handing_over:
@@ -134,7 +134,7 @@ class HandoverDriver(LinuxDriver):
         self._stopped.recv(1)
 
     def suspend_application_mode(self) -> None:
-        """Hands over the terminal."""
+        """Releases the terminal to another program, such as a shell or editor. App output is dropped until resumed."""
         self._handing_over = True
         try:
             super().suspend_application_mode()
@@ -143,10 +143,10 @@ class HandoverDriver(LinuxDriver):
         self._handed_over = True
 
     def resume_application_mode(self) -> None:
-        """Takes the terminal back and repaints everything.
+        """Resumes control of the terminal and repaints everything.
 
-        If it was never handed over, as after an uncatchable stop signal, only repaints. In the background, the process
-        stops again until it is brought to the foreground.
+        If the app was never suspended, as after SIGSTOP, only repaints. If the process is in the background, it stops
+        again until it is brought to the foreground.
         """
         if self._handed_over:
             self._wait_for_foreground()
@@ -157,8 +157,11 @@ class HandoverDriver(LinuxDriver):
             self._loop.call_soon_threadsafe(self._repaint)
 
     def _wait_for_foreground(self) -> None:
-        """``tcdrain`` stops a background process with SIGTTOU. Writing the modes back would too, but could undo the
-        raw mode that a nested SIGCONT handler has set since they were read."""
+        """Blocks until this process is in the terminal's foreground.
+
+        Uses ``tcdrain``, which stops a background process with SIGTTOU. Rewriting the terminal modes would also do
+        that, but could undo the raw mode that a nested SIGCONT handler has set in the meantime.
+        """
         while True:
             try:
                 termios.tcdrain(self.fileno)
@@ -171,7 +174,7 @@ class HandoverDriver(LinuxDriver):
         self._app.refresh(layout=True)
 
     def run_input_thread(self) -> None:
-        """Reads keys until the terminal is handed over or closed."""
+        """Reads terminal input and posts it to the app as events, until input is disabled or the terminal closes."""
         parser, escapes = XTermParser(self._debug), Escapes()
         buffered, wait, ended = self.keyboard.buffered, _ESCAPE_DELAY, False
         while not ended:
@@ -198,7 +201,7 @@ class HandoverDriver(LinuxDriver):
                 return
             except Exception:
                 # The parser failed on a sequence: continue with a fresh one.
-                _log.exception("input that cannot be read")
+                _log.exception("cannot parse terminal input")
                 parser, escapes = XTermParser(self._debug), Escapes()
 
     def input_paused(self) -> None:
@@ -210,7 +213,7 @@ class HandoverDriver(LinuxDriver):
             self._loop.call_soon_threadsafe(self._shut_down, 128 + signal.SIGHUP)
 
     def _shut_down(self, code: int) -> None:
-        """Exits the app once no multi-step change is partly applied."""
+        """Exits the app, first waiting for any partly applied multi-step change to finish."""
         from backends.change.run.shutdown import finish_changes, unfinished_titles
 
         if self._finishing is not None:

@@ -37,33 +37,37 @@ _TIMEOUT = 2.0
 
 
 class EditorError(Exception):
-    """The editor produced no usable text; the message says why."""
+    """Raised if the editor produced no usable text."""
 
 
 def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = False) -> tuple[str, ...]:
-    """Finds the user's editor with its arguments: VISUAL, EDITOR, else vi or nano. Raises ``EditorError``."""
+    """Returns the command line of the user's editor: ``$VISUAL``, ``$EDITOR``, vi or nano.
+
+    With ``secret``, adds options that disable swap and backup files. Raises ``EditorError`` if no editor is found.
+    """
     name = next((name for name in ("VISUAL", "EDITOR") if environ.get(name, "").strip()), "")
     try:
         args = shlex.split(environ[name]) if name else [one for one in _FALLBACK_EDITORS if shutil.which(one)][:1]
     except ValueError:
-        raise EditorError(f"{name} has a quote that is not closed: {environ[name]}") from None
+        raise EditorError(f"{name} has an unclosed quote: {environ[name]}") from None
     if not args:
         raise EditorError("No editor was found; set EDITOR to the one you use.")
     executable = shutil.which(folders.expand(args[0]))
     if executable is None:
-        raise EditorError(f"{name} names {args[0]}, which is not installed.")
+        raise EditorError(f"{name} is set to {args[0]}, which is not installed.")
     real = Path(executable).resolve().name.partition(".")[0]  # vi is usually a link to vim.basic or vim.tiny
     return (executable, *args[1:], *(_SECRET_OPTIONS.get(real, ()) if secret else ()))
 
 
 async def edit_file(app: DnetApp, path: Path, *, secret: bool = False) -> None:
-    """Runs the editor on a file until it exits.
+    """Opens a file in the user's editor and waits until the editor exits.
 
-    Raises ``EditorError``, also on a non-zero exit (as from ``:cq``), which means that the text should be discarded.
+    Raises ``EditorError`` if the editor cannot start or exits with a non-zero code, as after Vim's ``:cq``. The edit
+    should then be discarded.
     """
     command = editor_command(secret=secret)
     if code := await run_in_terminal(app, *command, str(path)):
-        raise EditorError(f"{Path(command[0]).name} ended with exit {code}, so its text was not taken.")
+        raise EditorError(f"{Path(command[0]).name} exited with code {code}, so the edit was discarded.")
 
 
 async def run_in_terminal(app: DnetApp, *command: str) -> int:
@@ -80,7 +84,7 @@ async def run_in_terminal(app: DnetApp, *command: str) -> int:
                 # Textual restores the terminal only if this block does not raise.
                 failure = error
     except SuspendNotSupported:
-        failure = OSError("this terminal cannot be lent")
+        failure = OSError("this terminal does not support running other programs")
     # Skipped on cancellation: the app is exiting and there is nothing to draw on.
     app.resume()
     if failure is not None:
@@ -89,10 +93,10 @@ async def run_in_terminal(app: DnetApp, *command: str) -> int:
 
 
 async def edit_text(app: DnetApp, content: bytes, name: str, *, secret: bool = False) -> bytes:
-    """Returns ``content`` after editing. Raises ``EditorError``.
+    """Opens ``content`` in the user's editor and returns the edited text. Raises ``EditorError`` on failure.
 
-    ``name`` is the file name, from which editors detect the language. The file and anything the editor left next to it
-    are removed afterwards. The trailing newline that editors add is stripped from a one-line secret.
+    ``name`` is the temporary file's name, from which editors detect the language. The file and anything the editor left
+    next to it are removed afterwards. The trailing newline that editors add is stripped from a one-line secret.
     """
     with _folder(secret=secret) as folder:
         path = folder / (re.sub(r"[^\w.-]+", "_", Path(name).name).lstrip(".-")[-100:] or "text")
@@ -132,7 +136,7 @@ def _without_interrupts() -> Iterator[None]:
 @contextlib.contextmanager
 def _folder(*, secret: bool) -> Iterator[Path]:
     """Creates a private temporary directory and removes it afterwards. For a secret, overwrites its files first."""
-    folder = Path(tempfile.mkdtemp(prefix="dnet-tui-", dir=memory_folder() if secret else None))
+    folder = Path(tempfile.mkdtemp(prefix="dnet-tui-", dir=tmpfs_directory() if secret else None))
     try:
         yield folder
     finally:
@@ -143,7 +147,7 @@ def _folder(*, secret: bool) -> Iterator[Path]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def memory_folder(environ: Mapping[str, str] = os.environ, mounts: Path = Path("/proc/self/mounts")) -> str:
+def tmpfs_directory(environ: Mapping[str, str] = os.environ, mounts: Path = Path("/proc/self/mounts")) -> str:
     """Returns a writable directory on tmpfs. Raises ``EditorError`` if there is none."""
     try:
         fs_types = {fields[1]: fields[2] for fields in map(str.split, mounts.read_text("utf-8").splitlines())}
@@ -154,4 +158,6 @@ def memory_folder(environ: Mapping[str, str] = os.environ, mounts: Path = Path("
         mount = next((str(one) for one in (real, *real.parents) if str(one) in fs_types), "")
         if fs_types.get(mount) == "tmpfs" and os.access(real, os.W_OK):
             return str(real)
-    raise EditorError("No folder here is kept in memory only, so a secret cannot be edited; type it into the form.")
+    raise EditorError(
+        "No writable tmpfs directory was found, so a secret cannot be opened in an editor; type it into the form."
+    )

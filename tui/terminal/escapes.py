@@ -1,8 +1,8 @@
 """Distinguishes the escape key from escape sequences when several keys arrive in one read.
 
-A terminal sends ``ESC`` both for the escape key and as the prefix of alt combinations, and on a slow link consecutive
-keys arrive together. Textual then reads ``ESC : q`` as ``: q`` and ``ESC 6`` as ``§``. Alt is used only with the keys
-in :data:`META`, so anything else is treated as escape followed by that key.
+A terminal sends ``ESC`` both for the escape key and as the prefix of alt combinations, and on a slow connection
+consecutive keys arrive together. Textual then parses ``ESC : q`` as ``: q`` and ``ESC 6`` as ``§``. The app uses alt
+only with the keys in :data:`META`, so anything else is treated as escape followed by that key.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ _SEQUENCE = re.compile(r"(\x1b\[[0-?]*[ -/]*[@-~]|\x1bO.|\x1b)")
 
 
 class Escape(Struct, frozen=True):
-    """The escape key."""
+    """Represents a press of the escape key, as opposed to the start of an escape sequence."""
 
 
 class Escapes:
-    """Splits terminal input at escape keys, leaving bracketed pastes intact."""
+    """Separates presses of the escape key from the rest of the terminal input, leaving bracketed pastes intact."""
 
     def __init__(self) -> None:
         self._held = ""
@@ -42,7 +42,7 @@ class Escapes:
         self._last_input = 0.0
 
     def feed(self, text: str, now: float) -> list[str | Escape]:
-        """Returns pieces for the parser, with escape keys between them. ``now`` is monotonic time in seconds."""
+        """Splits input into text for Textual's parser and ``Escape`` keys. ``now`` is monotonic time in seconds."""
         self._last_input = now
         if not self._held and not self._pasting:
             text = "".join(_bracket_paste(part) for part in _SEQUENCE.split(text)) if may_be_paste(text) else text
@@ -62,7 +62,10 @@ class Escapes:
         return pieces
 
     def tick(self, now: float) -> list[str | Escape]:
-        """Flushes held input after a pause."""
+        """Returns any input held back as a possible escape sequence, now that no more has arrived.
+
+        Also ends a bracketed paste whose end marker is overdue.
+        """
         held, self._held = self._held, ""
         if held:
             return [Escape()] if held == "\x1b" and not self._pasting else [held]
@@ -73,15 +76,16 @@ class Escapes:
 
 
 def may_be_paste(text: str) -> bool:
-    """Returns whether a read may be a paste, with more to follow: it has a newline, or is too long to be typed."""
+    """Returns whether terminal input may be pasted text: it has a newline or is too long to have been typed."""
     ends = "\r" in text or "\n" in text or len(text) > PASTE_LENGTH
     return ends and len(text) > 1 and _BEGIN not in text
 
 
 def _bracket_paste(text: str) -> str:
-    """Adds paste brackets for terminals that send none (GNU screen, the Linux console), so newlines are not keys.
+    """Adds bracketed-paste markers to pasted text, so that its newlines are not treated as key presses.
 
-    Keys typed over a stalled link also arrive in one read, but there are fewer; a held key counts once.
+    GNU screen and the Linux console send no such markers. Keys typed over a stalled connection also arrive in one read,
+    so a paste is recognised by its greater length. A repeating key counts as one character.
     """
     pasted = may_be_paste(text) and sum(1 for _ in groupby(text)) > MAX_TYPED
     return f"{_BEGIN}{text}{_END}" if pasted else text

@@ -31,14 +31,14 @@ _INPUT_LIMIT = 65536
 
 @dataclass(frozen=True, slots=True)
 class HandoverEnd:
-    """How a handover ended."""
+    """Describes how an interactive shell session ended: by exiting, detaching or losing its connection."""
 
     detached: bool = False
     """Whether the user detached while the command was still running."""
     problem: str = ""
-    """Why the connection was lost, if it was."""
+    """Why the connection was lost; empty if it was not lost."""
     typing: bool = False
-    """Whether it ended in the middle of a typed line, the rest of which may still arrive."""
+    """Whether the session ended while the user was typing a line, so that more input may still arrive."""
 
 
 class _Output:
@@ -72,7 +72,7 @@ class _Output:
         self._chunks.put(chunk)
 
     async def finish(self) -> None:
-        """Waits until everything is written, with a timeout because the terminal may be stopped."""
+        """Waits until all output is written. Times out, because the user may have paused the terminal with ``^S``."""
         self._chunks.put(None)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(2):
@@ -118,7 +118,7 @@ def _size_changes(call: Callable[[], None]) -> Iterator[None]:
 
 
 def window(descriptor: int) -> tuple[int, int]:
-    """(columns, rows) of the terminal."""
+    """Returns the terminal's (columns, rows)."""
     try:
         size = os.get_terminal_size(descriptor)
     except OSError:
@@ -127,7 +127,7 @@ def window(descriptor: int) -> tuple[int, int]:
 
 
 class _Handover:
-    """Forwards input, output and window size until one side ends."""
+    """Forwards input, output and window size between the terminal and an exec session until it ends or is detached."""
 
     def __init__(self, session: ExecSession, source: int, sink: int, typed: bytes) -> None:
         self._session = session
@@ -154,7 +154,7 @@ class _Handover:
             self._spawn(self._resize(), "handover-resize")
 
     async def _resize(self) -> None:
-        """Sends the current size, one request at a time, since concurrent ones could arrive out of order."""
+        """Sends the terminal's size to the session, one request at a time, since concurrent ones could be reordered."""
         try:
             while self._resize_pending:
                 self._resize_pending = False
@@ -173,7 +173,7 @@ class _Handover:
             asyncio.get_running_loop().remove_reader(self._source)
 
     async def _input(self) -> bool:
-        """Forwards input. Returns ``True`` on the detach key."""
+        """Forwards typed input to the session. Returns ``True`` on the detach key or if the terminal closes."""
         loop = asyncio.get_running_loop()
         while data := await self._typed.get():
             self._last = data[-1:]
@@ -218,28 +218,29 @@ class _Handover:
 
 
 async def hand_over(session: ExecSession, *, source: int = 0, sink: int = 1, typed: bytes = b"") -> HandoverEnd:
-    """Connects a session to the terminal on these descriptors until it ends or the detach key is pressed.
+    """Connects a session to the terminal's ``source`` and ``sink`` descriptors until it ends or the user detaches.
 
-    ``typed`` is input typed ahead for it. The app must have released the terminal (``App.suspend``). The session is not
-    closed.
+    ``typed`` is input that was typed before the session started. The app must have released the terminal
+    (``App.suspend``). The session is not closed.
     """
     with raw(source):
         return await _Handover(session, source, sink, typed).run()
 
 
 def discard_input(source: int = 0) -> None:
-    """Discards unread input."""
+    """Discards terminal input that has been typed but not yet read."""
     with contextlib.suppress(termios.error):
         termios.tcflush(source, termios.TCIFLUSH)
 
 
-async def hold(
+async def wait_for_enter(
     message: str = "", *, source: int = 0, sink: int = 1, any_key: bool = False, typed: bool = False
 ) -> None:
-    """Prints ``message`` and swallows input until the user asks to return, or the terminal closes.
+    """Prints ``message`` after a shell has ended, and discards input until the user asks to return to the app.
 
-    The detach key, ``ctrl+c``, ``ctrl+d``, or ``enter`` with nothing ``typed`` before it returns; with ``any_key``,
-    every key does. This keeps input meant for a lost shell from running as commands in the app.
+    This keeps input meant for the shell from running as commands in the app. Returns on the detach key, ``ctrl+c``,
+    ``ctrl+d``, ``enter`` on an empty line, or when the terminal closes; with ``any_key``, on any key. ``typed`` means
+    that the current line already has text.
     """
     loop = asyncio.get_running_loop()
     back = asyncio.Event()

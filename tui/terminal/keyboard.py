@@ -1,4 +1,4 @@
-"""Reads terminal input in the chunks it arrives in, which distinguish typing from pasting. Does not use Textual."""
+"""Reads terminal input without Textual, preserving chunk boundaries so that typing can be told from pasting."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _PASTE_GAP = 0.02
 
 
 class Keyboard:
-    """Terminal input as text; invalid UTF-8 is replaced."""
+    """Reads terminal input as text, replacing invalid UTF-8."""
 
     def __init__(self, descriptor: int = 0) -> None:
         self._descriptor = descriptor
@@ -25,7 +25,7 @@ class Keyboard:
         """Chunks that arrived before anything could handle them."""
 
     def buffer_pending(self) -> None:
-        """Buffers the input available now as one chunk."""
+        """Reads any available terminal input and appends it to ``buffered``, to be handled once the app runs."""
         with contextlib.suppress(OSError, EOFError):
             if text := self.read():
                 self.buffered.append(text)

@@ -25,16 +25,20 @@ Pieces = list[tuple[int, str]]
 
 class _ScreenRow(Struct):
     pieces: dict[int, str] = {}
-    """Text last written at each start column, unless partly overwritten since."""
+    """Maps a start column to the text last written there. Partly overwritten entries are removed."""
     cells: Cells = Cells()
-    """From column 1."""
+    """The row's cells, starting at column 1."""
 
 
 class ScreenMemory:
-    """Tracks a terminal's cells. Pass every frame to :meth:`note` in order, and send :meth:`changes` after any."""
+    """Remembers what the terminal shows, so that only changed cells are sent to it.
+
+    Pass every frame of output to :meth:`note` in order. :meth:`changes` returns the output to send, and can be called
+    after any frame.
+    """
 
     def __init__(self, erases: bool = False) -> None:
-        """``erases``: see :func:`tui.terminal.pen.erases_in_colour`."""
+        """``erases`` is whether the terminal fills erased cells with the current background colour."""
         self._erases = erases
         self._styles = Styles()
         self._rows: dict[int, _ScreenRow] = {}
@@ -42,21 +46,21 @@ class ScreenMemory:
         self._cursor = self._pending_cursor = ""
         self._size = (0, 0)
         self.whole = False
-        """Whether the pending frames cover the whole screen."""
+        """Whether the output queued for the terminal redraws the whole screen."""
 
     def forget(self) -> None:
-        """Invalidates all cells after another writer, so that the next frame is sent in full."""
+        """Invalidates all cells after something else wrote to the terminal, so that the next frame is sent in full."""
         self._rows.clear()
         self._cursor = ""
 
     def forget_row(self, y: int) -> None:
-        """Invalidates one row (from 1)."""
+        """Forgets the content of screen row ``y`` (1-based), so that the next write to it is sent in full."""
         self._rows.pop(y, None)
 
-    def note(self, frame: str, height: int = 0) -> None:
-        """Records a frame and drops the unsent pieces that it covers.
+    def add_frame(self, frame: str, height: int = 0) -> None:
+        """Queues a frame of Textual's terminal output for :meth:`changes`, dropping queued text that it overwrites.
 
-        It covers the whole screen if it writes each of ``height`` rows in one piece.
+        The frame counts as a full-screen frame if it rewrites each of the ``height`` rows with a single write.
         """
         fields = _MOVE.split(frame)
         moves = zip(fields[1::3], fields[2::3], fields[3::3], strict=True)
@@ -73,9 +77,9 @@ class ScreenMemory:
         self._pending_cursor = f"\x1b[{fields[-3]};{fields[-2]}H" if not fields[-1] else ""
 
     def changes(self) -> str:
-        """Returns the output needed for the pending frames, which may be empty.
+        """Returns the terminal output for the pending frames; empty if no cell has changed.
 
-        A whole screen on which most rows differ is repainted in full, which also repairs a corrupted terminal.
+        If a full-screen frame changes most rows, the screen is repainted in full, which also repairs any corruption.
         """
         if len(self._styles.of) > _MAX_STYLES:
             self._styles = Styles()
@@ -102,7 +106,7 @@ class ScreenMemory:
         return sent + self._cursor
 
     def _joined(self, pieces: Pieces) -> Cells | None:
-        """Returns the cells of a row that has only these pieces; ``None`` where one is of uncertain width."""
+        """Combines (column, text) ``pieces`` into a row of cells. Returns ``None`` if any text has an unknown width."""
         cells = Cells()
         for x, text in pieces:
             if (new := self._styles.cells(text)) is None:
@@ -134,6 +138,8 @@ class ScreenMemory:
         catch_up()
 
     def _ends_by(self, start: int, text: str, x: int) -> bool:
-        """Returns whether a piece at ``start`` ends before column ``x``; ``False`` if its width is unknown."""
+        """Returns whether ``text`` written at column ``start`` ends before column ``x``; ``False`` if its width is
+        unknown.
+        """
         cells = self._styles.cells(text)
         return cells is not None and start + len(cells.text) <= x

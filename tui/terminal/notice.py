@@ -11,10 +11,10 @@ from tui.text.clean import clean
 _MAX_LENGTH = 200
 
 
-def notice(text: str, environ: Mapping[str, str]) -> str:
-    """Returns the notification sequence for a text, wrapped for an enclosing tmux or screen.
+def notification_sequence(text: str, environ: Mapping[str, str]) -> str:
+    """Returns the escape sequence that makes the terminal show ``text`` as a desktop notification.
 
-    Terminals without notifications ignore it.
+    It is wrapped for an enclosing tmux or GNU screen. Terminals without notifications ignore it.
     """
     term = environ.get("TERM", "")
     # Semicolons separate fields.

@@ -25,22 +25,26 @@ def erases_in_colour(environ: Mapping[str, str]) -> bool:
 
 
 class Pen:
-    """Writes one frame, tracking the cursor position and current style. Rows and columns count from 1."""
+    """Builds the escape codes for one screen update, omitting redundant cursor moves and style changes.
+
+    Rows and columns count from 1.
+    """
 
     def __init__(self, styles: Styles, erases: bool) -> None:
-        """``erases``: see :func:`erases_in_colour`."""
+        """``erases`` is whether the terminal fills erased cells with the current background colour."""
         self._styles, self._erases = styles, erases
         self._out: list[str] = []
         self._at: tuple[int, int] | None = None
         self._style = ""
         self._width = 0
-        """Screen width during a repaint, the only time that relative row moves are used.
+        """Screen width, set only during a full repaint.
 
-        Terminals differ in where the cursor is after the last column, and scroll if they have shrunk in the meantime.
+        Only a full repaint moves the cursor between rows with relative moves. Otherwise they are unsafe: terminals
+        differ in where they leave the cursor after the last column, and may scroll if the window has shrunk.
         """
 
     def done(self) -> str:
-        """Returns what was written, with the style reset."""
+        """Returns the accumulated output, ending with a style reset."""
         self._use("")
         return "".join(self._out)
 
@@ -61,15 +65,16 @@ class Pen:
             self._at = (y, x + end)
 
     def write_raw(self, y: int, x: int, text: str) -> None:
-        """Writes already styled text of unknown width."""
+        """Writes text that contains its own style codes, and whose width is unknown, at row ``y`` and column ``x``."""
         self._move(y, x)
         self._use("")
         self._out.append(text)
         self._at = None
 
     def repaint(self, rows: Mapping[int, Cells]) -> None:
-        """Erases the screen and writes the rows grouped by style, since a move costs half the bytes of a style
-        change.
+        """Erases the screen and writes all rows.
+
+        Output is grouped by style, since a cursor move takes half as many bytes as a style change.
         """
         self._width = max(len(cells.text) for cells in rows.values())
         # A row's base colour is the background of most of its blanks.
@@ -86,8 +91,10 @@ class Pen:
         self._width = 0
 
     def _erase(self, backgrounds: Mapping[int, str]) -> None:
-        """Erases each row in its background. Its last cell is written: tmux leaves erased cells at the end of a row
-        out of its captures."""
+        """Erases the screen, filling each row with the background style that ``backgrounds`` maps it to.
+
+        The last cell is written explicitly, because tmux omits trailing erased cells from its captures.
+        """
         usual = Counter(backgrounds.values()).most_common(1)[0][0]
         self._move(1, 1)
         self._use_background(self._styles.of[usual])
@@ -104,9 +111,10 @@ class Pen:
             self._at = None
 
     def _stretches(self, cells: Cells, ground: str) -> list[tuple[str, int, int]]:
-        """Returns (mark, start, end) for each run to write into a row that was erased with ``ground``.
+        """Splits a row into the runs of cells that must be written, as (style ID, start, end).
 
-        Words of one style separated by a few blanks, such as ``up 3 h``, form one run.
+        Spaces in the style ``ground`` are skipped, since the row was already erased with it. Words of one style that
+        are separated by a few spaces, such as ``up 3 h``, form one run.
         """
         runs: list[tuple[str, int, int]] = []
         for run in _RUN.finditer(cells.marks):

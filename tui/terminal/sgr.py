@@ -12,7 +12,7 @@ _WEIGHTS = frozenset({"1", "2"})
 
 @lru_cache(maxsize=1024)
 def parts(style: str) -> Parts:
-    """Parses the parameters of a sequence that follows a reset, such as ``1;38;5;75;48;5;234``."""
+    """Parses ANSI style (SGR) parameters such as ``1;38;5;75`` into (attributes, foreground, background)."""
     attributes: set[str] = set()
     colours = {"3": "", "4": ""}
     rest = [code for code in reversed(style.split(";")) if code]
@@ -40,7 +40,10 @@ def parts(style: str) -> Parts:
 
 @lru_cache(maxsize=4096)
 def switch(old: str, new: str) -> str:
-    """Returns the sequence that switches from style ``old`` to ``new``, both in the format of :func:`parts`."""
+    """Returns a short escape sequence that changes the terminal's style from ``old`` to ``new``.
+
+    Both are SGR parameter strings, such as ``1;38;5;75``.
+    """
     if old == new:
         return ""
     had, front, back = parts(old)
@@ -63,11 +66,16 @@ def switch(old: str, new: str) -> str:
 
 @lru_cache(maxsize=1024)
 def blank_style(style: str) -> str:
-    """Returns the part of a style that is visible on a blank: just the background, unless reversed or lined."""
+    """Returns the part of a style that is visible on a space: only the background, unless the style has reverse video
+    or a line such as an underline.
+    """
     attributes, _, back = parts(style)
     return back if attributes <= {"1", "2", "3"} else style
 
 
 def with_foreground_of(pen: str, background: str) -> str:
-    """Returns ``background`` combined with the current foreground, which the next word is likely to need."""
+    """Returns SGR style parameters with the foreground colour of the style ``pen`` and the given ``background``.
+
+    Keeping the foreground usually saves a style change before the next word.
+    """
     return ";".join(filter(None, (parts(pen)[1], background)))

@@ -23,7 +23,7 @@ _TIMEOUT = 2.0
 
 
 class TypedAhead:
-    """Collects input from the key that opens a shell until the shell has the terminal."""
+    """Buffers the keys typed while a shell is opening, so that they can be sent to the shell."""
 
     def __init__(self) -> None:
         self.active = False
@@ -32,13 +32,12 @@ class TypedAhead:
         self._ended = asyncio.Event()
 
     def start(self) -> None:
-        """Starts buffering."""
         self.active = True
         self._text.clear()
         self._ended.clear()
 
     def key(self, event: events.Key) -> None:
-        """Buffers a key."""
+        """Buffers a key press as the characters that a terminal would send for it."""
         if event.key == _END:
             self._ended.set()
         else:
@@ -49,7 +48,10 @@ class TypedAhead:
         self._text.append(text.replace("\r\n", "\r").replace("\n", "\r"))
 
     async def drain(self, post: Callable[[events.Key], None]) -> bytes:
-        """Waits for the keys still in the queue, then stops and returns the buffer. ``post`` enqueues the sentinel."""
+        """Waits for the keys still in the event queue, then stops buffering and returns the buffered bytes.
+
+        ``post`` is used to enqueue a sentinel key that marks the end of the queue.
+        """
         post(events.Key(_END, None))
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_TIMEOUT):

@@ -1,4 +1,4 @@
-"""Busy indicator for a slow key press. The input thread writes it, since the event loop is busy then."""
+"""Busy indicator for key presses that are slow to handle. The input thread draws it while the event loop is blocked."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ _LABEL = " working... "
 
 
 class BusyIndicator:
-    """Shown at the right end of the header from when a key is overdue until its effect has been painted."""
+    """Shows ``working...`` in the top right corner while the app is slow to handle a key press."""
 
     def __init__(self, write: Callable[[str], None]) -> None:
         self._write = write
@@ -21,7 +21,7 @@ class BusyIndicator:
         self._pending = True
 
     def show_if_due(self, width: int) -> bool:
-        """Shows the indicator if a key is still pending. Returns whether it is shown."""
+        """Shows the indicator if the app is still handling a key press. Returns whether it is shown."""
         with self._lock:
             if self._pending and not self._shown:
                 self._shown = True

@@ -10,12 +10,15 @@ _MINUTE, _HOUR, _DAY, _YEAR = 60, 3600, 86_400, 365 * 86_400
 
 
 def age(since: float | None, now: float) -> str:
-    """Formats an age as ``12s 6m 3h 41d``, or ``3y`` from 1,000 days; empty if unknown. Future times count as now."""
+    """Formats the time elapsed since ``since``, such as ``12s``, ``6m`` or ``41d``; empty if ``since`` is ``None``.
+
+    A time in the future gives ``0s``.
+    """
     return "" if since is None else span(now - since)
 
 
 def span(seconds: float) -> str:
-    """Formats a duration in one unit: ``12s 6m 3h 41d 3y``."""
+    """Formats a duration in its largest unit, such as ``12s``, ``6m``, ``3h``, ``41d`` or ``3y``."""
     value = max(0, int(seconds))
     if value < _MINUTE:
         return f"{value}s"
@@ -28,7 +31,7 @@ def span(seconds: float) -> str:
 
 
 def ago(since: float | None, now: float) -> str:
-    """Formats ``12 d ago``, or ``just now`` below a second; empty if unknown."""
+    """Formats a past time as ``12 d ago``, or ``just now`` within a second; empty if ``since`` is ``None``."""
     if since is None:
         return ""
     value = max(0, int(now - since))
@@ -46,8 +49,7 @@ def _one_unit(value: int) -> str:
 
 
 def duration(seconds: float) -> str:
-    """Formats a duration in at most two units: ``0.3 s``, ``41 s``, ``3 min 20 s``, ``2 h 5 min``, ``1 d``,
-    from 1,000 days on ``19 y 354 d``."""
+    """Formats a duration in at most two units, such as ``0.3 s``, ``3 min 20 s`` or ``2 h 5 min``."""
     if 0 < seconds < 1:
         return f"{seconds:.1f} s" if seconds >= 0.05 else f"{seconds * 1000:.0f} ms"
     value = max(0, int(seconds))
@@ -65,7 +67,9 @@ def duration(seconds: float) -> str:
 
 
 def clock(when: float | None, now: float, zone: tzinfo | None = None) -> str:
-    """``14:32:07`` today, ``Nov 23 14:32`` before, ``2024 Nov 23`` in another year. Local time unless ``zone``."""
+    """Formats a time as ``14:32:07`` (today), ``Nov 23 14:32`` (this year) or ``2024 Nov 23``. Uses local time unless
+    ``zone`` is given.
+    """
     if when is None:
         return ""
     then, present = _to_datetime(when, zone), _to_datetime(now, zone)
@@ -88,7 +92,7 @@ def _to_datetime(when: float, zone: tzinfo | None) -> datetime:
 
 
 def stamp(when: float | None) -> str | None:
-    """Formats ``2026-01-31T14:32:07.123Z``; ``None`` if the time is unknown or invalid."""
+    """Formats a Unix time as ISO 8601 in UTC (``2026-01-31T14:32:07.123Z``); ``None`` if unknown or invalid."""
     if when is None:
         return None
     try:
@@ -99,20 +103,27 @@ def stamp(when: float | None) -> str | None:
 
 
 def size(count: float | None) -> str:
-    """Bytes in binary units: ``0 B``, ``97 MiB``, ``1.5 GiB``; empty if not known."""
+    """Formats bytes in binary units: ``0 B``, ``97 MiB``, ``1.5 GiB``; empty if unknown."""
     return "" if count is None else wording.size(count)
 
 
 def number(count: float | None) -> str:
-    """With thousands separators: ``14,203``; empty if not known."""
+    """Formats a number with thousands separators: ``14,203``; empty if unknown."""
     return "" if count is None else f"{count:,.0f}"
 
 
 def plural(count: int, one: str, many: str = "") -> str:
-    """``1 service``, ``14 services``."""
+    """Formats a count with its noun: ``1 service``, ``14 services``."""
     return f"{count:,} {one if count == 1 else many or one + 's'}"
 
 
 def cpu(billionths: int) -> str:
     """Formats NanoCPUs as ``0.50 cpu``."""
     return f"{billionths / 1e9:.2f} cpu"
+
+
+def ordinal(number: int) -> str:
+    """Formats ``1st``, ``2nd``, ``11th``, ``21st``."""
+    if 10 <= number % 100 <= 20:
+        return f"{number}th"
+    return f"{number}" + {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")

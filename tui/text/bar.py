@@ -11,7 +11,7 @@ from tui.text.span import Line, Span
 
 
 class BarItem(Struct, frozen=True):
-    """An item in a bar."""
+    """A piece of text in the header, tab bar or footer, optionally clickable."""
 
     row: Line
     act: str = ""
@@ -21,7 +21,7 @@ class BarItem(Struct, frozen=True):
 
 
 class PlacedItem(Struct, frozen=True):
-    """Item with its position."""
+    """A bar item with its position in the row."""
 
     item: BarItem
     x: int
@@ -29,7 +29,7 @@ class PlacedItem(Struct, frozen=True):
 
 
 def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -> list[PlacedItem]:
-    """Places left items from cell 0 and right items flush right.
+    """Positions items in a one-line bar of ``width`` cells, aligning ``left`` to the left and ``right`` to the right.
 
     If they do not fit, items are dropped by priority, then the left ones are truncated, then the right ones.
     """
@@ -59,7 +59,7 @@ def place_items(left: Sequence[BarItem], right: Sequence[BarItem], width: int) -
 
 
 def bar_line(items: Sequence[PlacedItem]) -> Line:
-    """Renders placed items as one row."""
+    """Renders the positioned items of a bar, such as the header, as one line."""
     out: list[Span] = []
     at = 0
     for placed in items:

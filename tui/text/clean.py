@@ -56,15 +56,15 @@ def _glyph(code: int) -> str:
     return char
 
 
-class _Table(dict[int, str]):
-    """Lazily filled translation table; bounded by the size of Unicode."""
+class _TranslationTable(dict[int, str]):
+    """``str.translate`` table that maps unsafe characters to visible glyphs. Entries are computed on first use."""
 
     def __missing__(self, code: int) -> str:
         glyph = self[code] = _glyph(code)
         return glyph
 
 
-_TABLE = _Table()
+_TABLE = _TranslationTable()
 
 
 def _bound_marks(text: str) -> str:
@@ -84,7 +84,10 @@ def _bound_marks(text: str) -> str:
 
 
 def clean(text: str) -> str:
-    """Returns ``text`` as one safe row, with control, bidi and invisible characters replaced by glyphs."""
+    """Returns ``text`` as a single line that is safe to print in a terminal.
+
+    Control, bidirectional and invisible characters are replaced by visible glyphs.
+    """
     if text.isascii() and text.isprintable():
         return text
     return _cleaned_short(text) if len(text) <= 256 else _cleaned(text)

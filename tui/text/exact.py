@@ -12,7 +12,7 @@ from tui.text.span import Line, Span
 
 
 class _AsciiTable(dict[int, str]):
-    """Character → ASCII of the same width."""
+    """Translation table that maps each character to ASCII text of the same width."""
 
     def __missing__(self, code: int) -> str:
         char = chr(code)
@@ -32,9 +32,10 @@ _TO_ASCII = _AsciiTable()
 
 
 def exact_line(row: Line, cells: int, base: str, edge: Span | None, ascii: bool) -> list[Span]:
-    """Returns ``row`` sanitized and truncated or padded to ``cells``, with ``edge`` at the end.
+    """Returns a line sanitized and truncated or padded to exactly ``cells``.
 
-    ``base`` is prepended to each span's style.
+    ``base`` is prepended to each span's style. ``edge``, such as a scroll bar cell, goes at the right end. With
+    ``ascii``, other characters are replaced by ASCII ones.
     """
     room = cells - width(edge[0]) if edge else cells
     if room < 0:

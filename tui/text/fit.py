@@ -20,7 +20,7 @@ def width(text: str) -> int:
 
 
 def line_width(row: Iterable[Span]) -> int:
-    """Returns the painted width of a line in cells."""
+    """Returns the width of a styled line in terminal cells."""
     return sum([width(clean(text)) for text, _ in row])
 
 
@@ -116,7 +116,7 @@ def fit_image(image: str, cells: int) -> str:
 
 
 def image_line(image: str) -> Line:
-    """Draws an image reference with its path muted, omitting the digest if there is a tag."""
+    """Formats an image reference with its registry and path dimmed, omitting the digest if there is a tag."""
     path, slash, name = fit_image(image, 10_000).rpartition("/")
     return ((path + slash, "muted"), (name, "")) if slash else ((name, ""),)
 
@@ -126,10 +126,7 @@ def fit(row: str, cells: int, align: Align = "l", cut: Cut = "r") -> str: ...
 @overload
 def fit(row: Line, cells: int, align: Align = "l", cut: Cut = "r") -> Line: ...
 def fit(row: str | Line, cells: int, align: Align = "l", cut: Cut = "r") -> str | Line:
-    """Returns ``row`` sanitized and truncated or padded to exactly ``cells``.
-
-    A line is padded with an unstyled span.
-    """
+    """Returns ``row`` sanitized, and truncated or padded with spaces to exactly ``cells`` terminal cells."""
     if isinstance(row, str):
         if len(row) <= cells and row.isascii() and row.isprintable():
             return row.rjust(cells) if align == "r" else row.ljust(cells)
@@ -165,7 +162,10 @@ def cut_line(row: Line, cells: int, cut: Cut = "r") -> Line:
 
 
 def without_head(row: Line, cells: int) -> Line:
-    """Returns ``row`` sanitized and without its first ``cells``; a split wide character leaves a space."""
+    """Returns ``row`` sanitized, with its first ``cells`` cells removed.
+
+    A wide character cut in half becomes a space.
+    """
     out: list[Span] = []
     for part, style in row:
         text = clean(part)
@@ -182,7 +182,7 @@ def without_head(row: Line, cells: int) -> Line:
 
 
 def _slice(spans: Iterable[Span], start: int, end: int) -> Line:
-    """Characters ``start`` to ``end`` of a line."""
+    """Returns characters ``start`` to ``end`` of a line."""
     out: list[Span] = []
     at = 0
     for text, style in spans:
@@ -196,7 +196,9 @@ def _slice(spans: Iterable[Span], start: int, end: int) -> Line:
 
 
 def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
-    """Breaks clean text: returns character ranges of at most ``first``, then ``cells`` cells."""
+    """Returns the character range of each wrapped row of sanitized text. The first row is at most ``first`` cells wide,
+    the others at most ``cells``.
+    """
     out: list[tuple[int, int]] = []
     start, room = 0, max(first, 1)
     length = len(text)

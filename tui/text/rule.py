@@ -1,4 +1,4 @@
-"""The horizontal rule above a pane, with text on the left and right."""
+"""Renders a pane's title bar: a horizontal line with text on the left and right."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ from tui.text.span import Line, Span
 
 
 def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joints: Mapping[int, str]) -> Line:
-    """Draws the rule with two cells of line at each end and a space around each text.
+    """Renders a pane's title bar, such as ``━━ Services ━━━━━ 12 ━━``, ``width`` cells wide.
 
-    The left text is truncated first; the right text is dropped if there is not enough room.
+    The left text is truncated first; the right text is dropped if there is not enough room. ``joints`` maps columns to
+    junction characters such as ``┬``.
     """
     char, rule_style = ("━", "warn" if warn else "accent") if active else ("─", "warn" if warn else "line")
     title_style = "strong bold" if active else "muted"
@@ -34,7 +35,7 @@ def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, joi
 
 
 def _joined(row: Line, joints: Mapping[int, str], style: str) -> Line:
-    """Draws junction characters on the rule, never over text."""
+    """Inserts junction characters such as ``┬`` into a title bar at the columns in ``joints``, never over text."""
     out: list[Span] = []
     at = 0
     for text, span_style in row:

@@ -44,7 +44,7 @@ ATTRIBUTES = frozenset({"bold", "dim", "italic", "underline", "reverse", "strike
 
 
 def line(*parts: str | Span | Line) -> Line:
-    """Joins strings (style ``text``), spans and lines to one line."""
+    """Joins strings, spans and lines into one styled line. Plain strings get the default style."""
     out: list[Span] = []
     for part in parts:
         if isinstance(part, str):
@@ -62,10 +62,10 @@ def plain(row: Iterable[Span]) -> str:
 
 
 def restyle(row: Line, style: str) -> Line:
-    """The same text, all in one style (stale panes, dimmed rows)."""
+    """Returns the line with all spans in one style, for stale panes and dimmed rows."""
     return tuple((text, style) for text, _ in row)
 
 
 def joined(rows: Sequence[Line]) -> str:
-    """Several lines as plain text, for copying and for tests."""
+    """Joins lines into plain text, for copying and for tests."""
     return "\n".join(plain(row).rstrip() for row in rows)

@@ -1,4 +1,4 @@
-"""One-row bars: context, tabs, footer."""
+"""One-row bar widget, used for the header, the tab bar and the footer."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from tui.widgets.paint import painter_of
 
 
 class Bar(CachedWidget):
-    """Left items from cell 0, right items flush right; nothing is added between items."""
+    """A one-row bar with left-aligned and right-aligned items. No separators are added between items."""
 
     DEFAULT_CSS = "Bar { width: 1fr; height: 1; }"
 
     class Clicked(Message):
-        """An item with an action was clicked."""
+        """Posted when a bar item that has an action is clicked."""
 
         def __init__(self, act: str) -> None:
             super().__init__()
@@ -34,7 +34,7 @@ class Bar(CachedWidget):
         self._placed_for = -1
 
     def show(self, left: Sequence[BarItem], right: Sequence[BarItem] = (), *, base: str | None = None) -> None:
-        """Sets the items and the background style ``base`` (``"on_prodbar"``). Redraws only on a change."""
+        """Sets the bar's items and, optionally, its background style (``base``). Redraws only if they changed."""
         new_state = (tuple(left), tuple(right), self._base if base is None else base)
         if new_state != (self._left, self._right, self._base):
             self._left, self._right, self._base = new_state
@@ -43,14 +43,13 @@ class Bar(CachedWidget):
 
     @property
     def placed(self) -> Sequence[PlacedItem]:
-        """The items that are shown, with their cells."""
+        """The visible items with their positions."""
         if self._placed_for != self.size.width:
             self._placed = place_items(self._left, self._right, self.size.width)
             self._placed_for = self.size.width
         return self._placed
 
     def render_line(self, y: int) -> Strip:
-        """Paints the row; any further rows are blank."""
         return painter_of(self).strip(() if y else bar_line(self.placed), self.size.width, self._base)
 
     def on_click(self, event: events.Click) -> None:

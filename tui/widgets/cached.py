@@ -11,9 +11,10 @@ from textual.widget import Widget
 
 
 class CachedWidget(Widget):
-    """Caches its painted lines until :meth:`refresh` is called.
+    """Widget that caches its rendered lines until :meth:`refresh` is called.
 
-    On each frame, Textual requests all lines of every widget within the bounding box of all changes.
+    The cache helps because on each frame, Textual requests all lines of every widget within the bounding box of all
+    changes.
     """
 
     ALLOW_SELECT = False
@@ -25,7 +26,7 @@ class CachedWidget(Widget):
 
     @property
     def size(self) -> Size:
-        """Its whole region: it has neither border nor padding."""
+        """The size of the whole region, since the widget has no border or padding."""
         return self.region.size
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
@@ -40,8 +41,10 @@ class CachedWidget(Widget):
     def refresh_rows(
         self, old: Sequence[Any], new: Sequence[Any], bars: tuple[range, range] = (range(0), range(0)), top: int = 0
     ) -> None:
-        """Draws the rows in which two screens differ. ``bars`` are the scroll bar's thumb before and after, counted
-        from row ``top``."""
+        """Repaints the rows that differ between ``old`` and ``new``.
+
+        ``bars`` are the old and new rows of the scroll bar's thumb, counted from row ``top``.
+        """
         width, height = self.size.width, max(len(old), len(new))
         if not width or not self.size.height:
             self.refresh()  # no size yet: nothing cached will be valid once it has one

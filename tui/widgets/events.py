@@ -1,4 +1,4 @@
-"""The strip of events below a list."""
+"""The pane below a list that shows the latest Docker events."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from tui.widgets.lines import LinesView
 
 
 class EventStrip(LinesView, can_focus=False):
-    """Newest first; shows as many as it has rows. Lines come from ``tui.details.events.event_line``."""
+    """Pane that shows as many of the latest Docker events as fit, newest first."""
 
     class Clicked(LinesView.Clicked):
-        """Row ``index`` (0 is the newest) was clicked."""
+        """Posted when an event is clicked; ``index`` 0 is the newest."""
 
     class Resized(LinesView.Resized):
-        """Its size changed, so a different number of events fits."""
+        """Posted when the strip is resized, which changes how many events fit."""
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(margin=2, id=id)
 
     def _fit(self) -> None:
-        """Never shows a scroll bar: older events are in the Events view."""
+        """Lays out the rows of the small events pane, which shows only the newest events and has no scroll bar."""
         super()._fit()
         self._thumb = range(0)

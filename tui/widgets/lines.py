@@ -1,4 +1,4 @@
-"""Scrolling view of pre-rendered lines: details, help, topology, YAML, facts."""
+"""Scrolling view of pre-rendered lines, used for details, help, topology, YAML and other text pages."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from tui.text.fit import line_width, without_head
 from tui.text.search import CURRENT, HIT, Match, find, marked
 from tui.text.span import Line, restyle
 from tui.widgets.paint import painter_of
-from tui.widgets.scrolling import Scrolled, page
+from tui.widgets.scrolling import Scrolled, lines_for_step
 
 #: Cells per horizontal scroll step.
 HORIZONTAL_STEP = 8
 
 
 class LinesView(Scrolled, can_focus=True):
-    """Shows lines that are already wrapped to its width, with a left ``margin``. Keys are bound to its methods."""
+    """Scrollable, searchable view of styled lines. The owner must wrap the lines to ``text_width``."""
 
     DEFAULT_CSS = "LinesView { width: 1fr; height: 1fr; }"
 
     class Resized(Message):
-        """Its size changed: the lines must be rendered again for the new text width."""
+        """Posted when the view is resized, so that its owner renders the lines again for the new width."""
 
     class Clicked(Message):
-        """Line ``index`` was clicked."""
+        """Posted when a line is clicked; ``index`` is its position among all lines."""
 
         def __init__(self, view: LinesView, index: int) -> None:
             super().__init__()
@@ -43,7 +43,7 @@ class LinesView(Scrolled, can_focus=True):
         self._left = 0
         self._screen: list[Line] = []
         self._fits = Size(0, 0)
-        """The size that the screen was composed for."""
+        """The widget size for which the rows were last laid out."""
         self._needle = ""
         self._matches: list[Match] = []
         self._current = -1
@@ -69,19 +69,19 @@ class LinesView(Scrolled, can_focus=True):
 
     @property
     def current(self) -> int:
-        """Number of the current match from 1, 0 without one."""
+        """The 1-based number of the current match, or 0 if there is none."""
         return self._current + 1
 
     @property
     def current_line(self) -> int | None:
-        """The line of the current match."""
+        """Index of the line that contains the current search match."""
         return self._matches[self._current].row if self._current >= 0 else None
 
     def show(self, lines: Sequence[Line], *, keep: bool = True, stale: bool = False) -> None:
         """Sets the lines, and redraws only the rows that differ.
 
-        ``keep`` preserves the scroll position; pass ``False`` for another object. ``stale`` draws everything in
-        ``muted``.
+        ``keep`` preserves the scroll position; pass ``False`` when showing a different object. ``stale`` draws
+        everything in the ``muted`` style.
         """
         self._lines = tuple(lines)
         self._stale = stale
@@ -96,10 +96,12 @@ class LinesView(Scrolled, can_focus=True):
         self._sync()
 
     def move(self, step: str) -> None:
-        """Scrolls by ``up down page-up page-down half-up half-down home end left right``; else raises
-        ``LookupError``.
+        """Scrolls by one step. Raises ``LookupError`` for an unknown step.
+
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home``, ``end``,
+        ``left`` or ``right``.
         """
-        by = page(step, self._scroll.height)
+        by = lines_for_step(step, self._scroll.height)
         if by is not None:
             self._scroll.top += by
         elif step in ("home", "end"):
@@ -118,10 +120,11 @@ class LinesView(Scrolled, can_focus=True):
         self._sync()
 
     def search(self, needle: str) -> int:
-        """Highlights all matches of ``needle``, scrolls to the first from the top of the view, and returns their count.
+        """Highlights all matches of ``needle`` and returns their count.
 
-        The search is case-sensitive only if ``needle`` has a capital. An empty one ends the search. Repeating the same
-        search, possibly on new text, keeps the current match and does not scroll.
+        Scrolls to the first match at or below the top of the view. The search is case-sensitive only if ``needle``
+        contains an uppercase letter. An empty ``needle`` ends the search. Repeating the same search, even on new text,
+        keeps the current match and does not scroll.
         """
         repeated = needle == self._needle
         at = self._matches[self._current] if repeated and 0 <= self._current < len(self._matches) else None
@@ -141,7 +144,9 @@ class LinesView(Scrolled, can_focus=True):
         return len(self._matches)
 
     def step(self, by: int) -> int:
-        """Moves to the next (1) or previous (-1) match, wrapping around; returns its number from 1, or 0 if none."""
+        """Moves to the next (1) or previous (-1) match, wrapping around. Returns its 1-based number, or 0 if there is
+        none.
+        """
         if self._matches:
             self._current = (self._current + by) % len(self._matches)
             self._to_match()
@@ -209,7 +214,7 @@ class LinesView(Scrolled, can_focus=True):
         return painter.strip(line, width, edge=edge)
 
     def on_resize(self, event: events.Resize) -> None:
-        """Requests lines for the new width."""
+        """Posts ``Resized``, so that the owner renders the lines for the new width."""
         if self._fits != self.size:
             self._screen = []
             self._sync()

@@ -1,4 +1,4 @@
-"""The log on screen: only the visible rows are ever laid out, however fast lines arrive."""
+"""The log widget. Only the visible rows are laid out, regardless of how fast lines arrive."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.logs.buffer import LogBuffer
 from tui.logs.render import LogDisplayOptions, rows
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
-from tui.widgets.scrolling import Scrolled, page
+from tui.widgets.scrolling import Scrolled, lines_for_step
 
 
 class LogView(Scrolled, can_focus=True):
@@ -20,7 +20,7 @@ class LogView(Scrolled, can_focus=True):
     DEFAULT_CSS = "LogView { width: 1fr; height: 1fr; }"
 
     class Followed(Message):
-        """Scrolling started or stopped following."""
+        """Posted when the view starts or stops following the end of the log."""
 
         def __init__(self, view: LogView) -> None:
             super().__init__()
@@ -38,11 +38,11 @@ class LogView(Scrolled, can_focus=True):
         self._top = 0
         """Index in the whole log of the first visible entry."""
         self._sub = 0
-        """Rows of that entry above the view."""
+        """Number of wrapped rows of the first visible entry that are scrolled out of view."""
         self._rows: list[Line] = []
 
     def show(self, buffer: LogBuffer) -> None:
-        """Shows another log, at its end."""
+        """Switches to another log and scrolls to its end."""
         self.buffer, self.follow, self._hit = buffer, True, None
 
     # Rows
@@ -53,7 +53,7 @@ class LogView(Scrolled, can_focus=True):
         return rows(entry, self.look, columns, pattern, current=self.buffer.index(position) == self._hit)
 
     def _last(self, height: int) -> list[Line]:
-        """Returns the last rows, and moves the top of the view to them."""
+        """Scrolls to the end of the log and returns its last ``height`` rows."""
         out: list[list[Line]] = []
         filled = 0
         position = len(self.buffer)
@@ -82,7 +82,7 @@ class LogView(Scrolled, can_focus=True):
 
     def update(self) -> None:
         """Lays out the visible rows again and redraws those that differ."""
-        self._top, hit = self.buffer.arrange(self._top, -1 if self._hit is None else self._hit)
+        self._top, hit = self.buffer.sort_by_time(self._top, -1 if self._hit is None else self._hit)
         self._hit = None if hit < 0 else hit
         height = self.size.height
         old, self._rows = self._rows, self._last(height) if self.follow else self._from_top(height)
@@ -104,7 +104,7 @@ class LogView(Scrolled, can_focus=True):
             self.post_message(self.Followed(self))
 
     def _wheel(self, by: int) -> None:
-        """Scrolls by rows; scrolling up stops following, reaching the end resumes it."""
+        """Scrolls by ``by`` rows. Scrolling up stops following the log; reaching the end resumes it."""
         if not len(self.buffer):
             return
         position, sub = self.buffer.position(self._top), self._sub + by
@@ -129,8 +129,11 @@ class LogView(Scrolled, can_focus=True):
         return True
 
     def move(self, step: str) -> None:
-        """Scrolls by ``up down page-up page-down half-up half-down home end``; ignores other steps."""
-        by = page(step, self.size.height)
+        """Scrolls by one step, ignoring unknown steps.
+
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home`` or ``end``.
+        """
+        by = lines_for_step(step, self.size.height)
         if by is not None:
             self._wheel(by)
         elif step in ("home", "end"):
@@ -139,7 +142,7 @@ class LogView(Scrolled, can_focus=True):
             self.update()
 
     def toggle_follow(self) -> None:
-        """Pauses at the visible rows, or jumps to the end and follows it."""
+        """Toggles follow mode. Turning it on jumps to the end of the log."""
         self._set_follow(not self.follow)
         self.update()
 
@@ -147,18 +150,18 @@ class LogView(Scrolled, can_focus=True):
 
     @property
     def matches(self) -> int:
-        """Number of lines with hits."""
+        """Number of matching lines."""
         return len(self.buffer.hits)
 
     @property
     def current(self) -> int:
-        """Number of the current hit from 1, 0 without one."""
+        """The 1-based number of the current match, or 0 if there is none."""
         hits = self.buffer.hits
         at = bisect_left(hits, self._hit) if self._hit is not None else len(hits)
         return at + 1 if at < len(hits) and hits[at] == self._hit else 0
 
     def search(self, text: str) -> None:
-        """Marks all hits of a regular expression; does not scroll."""
+        """Highlights all matches of a regular expression without scrolling."""
         now = self.buffer.search
         if text != now.text or (now.typing and not self.typing):
             self.buffer.set_search(text, typing=self.typing)
@@ -168,7 +171,9 @@ class LogView(Scrolled, can_focus=True):
             self.update()
 
     def step(self, by: int) -> int:
-        """Moves to the next (1) or previous (-1) match, wrapping around; returns its number from 1, or 0 if none."""
+        """Moves to the next (1) or previous (-1) match, wrapping around. Returns its 1-based number, or 0 if there is
+        none.
+        """
         hits = self.buffer.hits
         if not hits:
             return 0

@@ -1,4 +1,4 @@
-"""The painter of all widgets: lines of spans become Textual strips."""
+"""Converts lines of spans to Textual strips, for all widgets."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _CACHE_SIZE = 384
 
 
 class Painter:
-    """Paints lines. The app owns one as ``app.painter`` and sets a new one (then refreshes) on a theme switch."""
+    """Converts styled lines to Textual ``Strip`` objects in the current theme, and caches the results.
+
+    The app's instance is ``app.painter``, which is replaced when the theme changes.
+    """
 
     def __init__(self, palette: Palette, ascii: bool = False) -> None:
         self.palette = palette
@@ -43,7 +46,7 @@ class Painter:
         return cached
 
     def blank(self, width: int, base: str = "") -> Strip:
-        """An empty row."""
+        """Returns an empty strip of ``width`` cells."""
         return self.strip((), width, base)
 
     def _paint(self, row: Line, cells: int, base: str, edge: Span | None) -> Strip:
@@ -57,7 +60,7 @@ _DEFAULT: list[Painter] = []
 
 
 def painter_of(widget: Widget) -> Painter:
-    """The painter of the widget's app, or a dark truecolor one where the app has none."""
+    """Returns the painter of the widget's app, or a dark truecolor painter if the app has none."""
     painter = getattr(widget.app, "painter", None)
     if isinstance(painter, Painter):
         return painter

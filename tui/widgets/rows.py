@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
 from msgspec import Struct
 
 from tui.tables.spec import Column, RenderContext, TableSpec
-from tui.text.fit import fit, head, line_width, width, wrap_line
-from tui.text.span import Line, Span, restyle
+from tui.text.clean import clean
+from tui.text.fit import ELLIPSIS, fit, head, line_width, width, without_head, words_within, wrap_line
+from tui.text.span import Line, Span, plain, restyle
 
 #: Cells left of the first column: the cursor bar and the mark.
 LEFT = 2
@@ -27,21 +28,65 @@ OPENED = 4
 NARROW = 100
 #: Minimum width of flexible columns: those cut in the middle or at the start (names, images) grow and shrink.
 MIN_WIDTH = 8
+#: Rows from the top that are measured for the column widths, in addition to the visible ones.
+MEASURED_ROWS = 100
+#: Width that a fill column keeps when names need the room, if it wraps or is mostly empty.
+_SPARSE_WIDTH = 16
 
 
-class Slot(NamedTuple):
-    """A column with its position and width."""
+class PlacedColumn(NamedTuple):
+    """A visible table column with its horizontal position and width in cells."""
 
     column: Column[Any]
     x: int
     width: int
 
 
-def place_columns(spec: TableSpec[Any], cells: int, wide: bool, first: str = "") -> tuple[Slot, ...]:
-    """Returns the columns that fit into ``cells``, based on the width alone, never on content.
+class ColumnMeasurements(Struct, frozen=True):
+    """Column measurements accumulated over all rows shown so far.
 
-    Wide columns are dropped first, then others by ``drop``, then those in the group of column ``first``, and that one
-    last. Columns that are never dropped shrink as a last resort.
+    Values only grow, which keeps column widths stable.
+    """
+
+    widths: Mapping[str, int] = {}
+    """Width of the widest cell, by column ID."""
+    filled: frozenset[str] = frozenset()
+    """IDs of the columns that had text in at least half of the rows."""
+
+
+def _cell(column: Column[Any], row: Any, ctx: RenderContext) -> Line:
+    value = column.cell(row, ctx)
+    return ((value, ""),) if isinstance(value, str) else value
+
+
+def measure(
+    columns: Iterable[Column[Any]], rows: Sequence[Any], ctx: RenderContext, before: ColumnMeasurements
+) -> ColumnMeasurements:
+    """Measures how wide each column's content is in ``rows``, and merges that with the earlier measurements ``before``.
+
+    Right-aligned columns are skipped, since they are never resized.
+    """
+    widths, filled = dict(before.widths), set(before.filled)
+    for column in columns:
+        if column.align != "r":
+            sizes = [line_width(_cell(column, row, ctx)) for row in rows]
+            widths[column.id] = max([widths.get(column.id, 0), *sizes])
+            if 2 * sizes.count(0) <= len(sizes):
+                filled.add(column.id)
+    return ColumnMeasurements(widths, frozenset(filled))
+
+
+def place_columns(
+    spec: TableSpec[Any], cells: int, wide: bool, first: str = "", content: ColumnMeasurements | None = None
+) -> tuple[PlacedColumn, ...]:
+    """Returns the table columns that fit into ``cells``, with their positions and widths.
+
+    If space is short, columns that only wide mode shows are dropped first, then the others in the order of
+    ``Column.drop``. Columns that are never dropped shrink as a last resort. ``first`` is the ID of the sort column. If
+    it belongs to a set of related columns (``Column.group``), that set is dropped last.
+
+    With the measurements in ``content``, columns of object names grow into the space that other columns leave unused.
+    If names are still truncated, optional columns that are mostly empty are dropped.
     """
     group = next((column.group for column in spec.columns if column.id == first), "")
     room = cells - LEFT - RIGHT
@@ -67,19 +112,28 @@ def place_columns(spec: TableSpec[Any], cells: int, wide: bool, first: str = "")
             break
         if victim in shown:
             shown.remove(victim)
-    sizes = _stretch(shown, [size(column) for column in shown], room - needed())
-    out: list[Slot] = []
+    while True:
+        declared = [size(column) for column in shown]
+        sizes = _stretch(shown, list(declared), room - needed())
+        if content is None or _widen_names(shown, sizes, declared, room, content):
+            break
+        sparse = [one for one in victims if one in shown and one.id in content.widths.keys() - content.filled]
+        if not sparse or wide:
+            break
+        shown.remove(sparse[0])
+    out: list[PlacedColumn] = []
     x = LEFT
     for column, cells_of in zip(shown, sizes, strict=True):
-        out.append(Slot(column, x, cells_of))
+        out.append(PlacedColumn(column, x, cells_of))
         x += cells_of + GAP
     return tuple(out)
 
 
 def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> list[int]:
-    """Gives spare cells to the fill column, else to names and images up to twice their width.
+    """Adjusts the column widths in ``sizes`` to use up ``spare`` cells, or to save them if it is negative.
 
-    Missing cells are taken from the same columns, in that order.
+    The column that fills the remaining space is adjusted first, then name and image columns, which grow to at most
+    twice their width.
     """
     rest = [index for index, column in enumerate(columns) if column.width == 0]
     soft = [index for index, column in enumerate(columns) if column.cut != "r" and column.width]
@@ -104,10 +158,38 @@ def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> li
     return sizes
 
 
-def head_line(slots: Sequence[Slot], sort: str, up: bool) -> Line:
-    """Returns the header: muted uppercase titles, with the sort column in the accent colour and followed by an
-    arrow.
+def _widen_names(
+    columns: Sequence[Column[Any]], sizes: list[int], declared: Sequence[int], room: int, content: ColumnMeasurements
+) -> bool:
+    """Widens truncated name columns, then image columns, using space that other columns do not need.
+
+    Updates ``sizes`` in place. Returns whether all names now fit.
     """
+    spare = max(0, room - sum(sizes) - GAP * (len(columns) - 1))
+    widths = [content.widths.get(column.id, size) for column, size in zip(columns, sizes, strict=True)]
+    # Cells that are always empty come first. Columns such as STATE come last among them, as their text changes often.
+    unused = [(at, max(widths[at], len(one.title), 1)) for at, one in enumerate(columns) if one.id in content.widths]
+    unused.sort(key=lambda donor: columns[donor[0]].keep and columns[donor[0]].width > 0)
+    stretched = [
+        (at, declared[at] if one.width else max(declared[at], one.narrow or 0, _SPARSE_WIDTH))
+        for at, one in enumerate(columns)
+        if (not one.keep if one.width else one.wraps or one.id not in content.filled)
+    ]
+    names = [at for at, column in enumerate(columns) if column.cut in ("m", "l")]
+    for at in sorted(names, key=lambda at: not columns[at].keep):
+        optional = [donor for donor in unused if not columns[donor[0]].keep]
+        for donor, floor in (*unused, *stretched) if columns[at].keep else optional:
+            taken = max(0, min(widths[at] - sizes[at] - spare, sizes[donor] - floor))
+            sizes[donor] -= taken
+            spare += taken
+        given = max(0, min(widths[at] - sizes[at], spare))
+        sizes[at] += given
+        spare -= given
+    return all(sizes[at] >= widths[at] for at in names if columns[at].keep)
+
+
+def head_line(slots: Sequence[PlacedColumn], sort: str, up: bool) -> Line:
+    """Returns the table's header line, with the ``sort`` column highlighted and marked by an arrow."""
     out: list[Span] = []
     at = 0
     for column, x, size in slots:
@@ -121,39 +203,49 @@ def head_line(slots: Sequence[Slot], sort: str, up: bool) -> Line:
 
 
 class RenderedRow(Struct, frozen=True, dict=True):
-    """Rendered row: its cells (each as wide as its slot) and the lines below it, without cursor and mark."""
+    """A rendered table row: its cells, each fitted to its column, and any extra lines below it."""
 
     cells: tuple[Line, ...]
     under: tuple[Line, ...]
+    truncated: tuple[tuple[str, int], ...] = ()
+    """Column ID and full width of each cell that does not fit."""
+    expanded: RenderedRow | None = None
+    """The rendering to use while the row is selected, if it differs.
+
+    It omits the ellipsis from a truncated cell, because the rest of the cell's text is shown below the row.
+    """
 
     @cached_property
     def plain_line(self) -> Line:
-        """Its first line without cursor, mark or change highlight."""
+        """The row's first line without cursor, mark or change highlight."""
         return first_line(self, (" ", ""), (" ", ""), "", "", frozenset())
 
 
 def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
-    """True where only the row under the cursor has lines below it."""
+    """Returns whether, at a width of ``cells``, only the selected row shows its extra lines, such as errors."""
     return spec.expanded is not None and cells < NARROW
 
 
-def under_room(spec: TableSpec[Any], slots: Sequence[Slot], cells: int) -> tuple[int, int]:
-    """Returns the start and width of the lines below a row: from the second column, at most ``INDENT``, to the
-    margin.
-    """
+def under_room(spec: TableSpec[Any], slots: Sequence[PlacedColumn], cells: int) -> tuple[int, int]:
+    """Returns the x offset and width of the extra lines, such as errors, shown below a table row."""
     x = OPENED if expands_on_cursor(spec, cells) else min(slots[1].x, INDENT) if len(slots) > 1 else LEFT + GAP
     return x, max(1, cells - x - RIGHT)
 
 
 def under_lines(
-    spec: TableSpec[Any], row: Any, ctx: RenderContext, slots: Sequence[Slot], cells: int
+    spec: TableSpec[Any], row: Any, ctx: RenderContext, slots: Sequence[PlacedColumn], cells: int
 ) -> tuple[Line, ...]:
-    """Lines below a row; one that is too long is wrapped, never cut."""
+    """Returns the extra lines shown below a table row, such as a full error. Long lines are wrapped."""
     render_under = spec.expanded if expands_on_cursor(spec, cells) else spec.under
     if render_under is None:
         return ()
-    room = under_room(spec, slots, cells)[1]
+    start, room = under_room(spec, slots, cells)
     out: list[Line] = []
+    for column, x, size in slots:
+        if column.wraps and (rest := _overflow(_cell(column, row, ctx), size)):
+            # Aligned with its column, unless that leaves too little room.
+            indent, text_room = (0, room) if expands_on_cursor(spec, cells) or size < 20 else (x - start, size)
+            out += [((" " * indent, ""), *part) for part in wrap_line(rest, text_room)]
     for line in render_under(row, ctx, room):
         if line_width(line) > room:
             out.extend(wrap_line(line, room))
@@ -162,13 +254,25 @@ def under_lines(
     return tuple(out)
 
 
-def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
-    """Returns the lines that rows need at a width.
+def _overflow(cell: Line, size: int) -> Line:
+    """Returns the part of a cell's text that does not fit into ``size`` cells, split at a word boundary."""
+    text = clean(plain(cell))
+    if width(text) <= size:
+        return ()
+    rest = text[len(words_within(text, size - 1)) :].lstrip()
+    return without_head(cell, width(text) - width(rest))
 
-    If only the cursor row is expanded, room is reserved for the tallest, so that nothing below the list moves with the
-    cursor.
+
+def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
+    """Returns the number of lines that ``rows`` need at a width of ``cells``.
+
+    If only the selected row is expanded, space is reserved for the tallest row, so that the panes below the list do not
+    shift as the cursor moves.
     """
-    slots = place_columns(spec, cells, False)
+    rows = list(rows)
+    slots = place_columns(
+        spec, cells, False, content=measure(spec.columns, rows[:MEASURED_ROWS], ctx, ColumnMeasurements())
+    )
     below = [len(under_lines(spec, row, ctx, slots, cells)) for row in rows]
     return len(below) + (max(below, default=0) if expands_on_cursor(spec, cells) else sum(below))
 
@@ -177,16 +281,18 @@ def render(
     spec: TableSpec[Any],
     row: Any,
     ctx: RenderContext,
-    slots: Sequence[Slot],
+    slots: Sequence[PlacedColumn],
     cells: int,
     measured: RenderedRow | None = None,
 ) -> RenderedRow:
-    """Renders a row from its spec.
+    """Renders a table row for the visible columns in ``slots``.
 
-    ``measured`` is the row from before new metrics arrived; only the grouped (metric) columns are then rendered again.
+    ``measured`` is the previous rendering of the row. If it is given, only the metric columns are rendered again.
     """
     style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
+    truncated: list[tuple[str, int]] = []
+    wrapped = -1
     for column, _, size in slots:
         if measured is not None and not column.group:
             out.append(measured.cells[len(out)])
@@ -197,20 +303,33 @@ def render(
             line = ((fit(value, size, column.align, column.cut), ""),)
         else:
             line = fit(value, size, column.align, column.cut)
+        for text, _ in line:
+            if ELLIPSIS in text and column.align != "r" and (full := line_width(_cell(column, row, ctx))) > size:
+                truncated.append((column.id, full))
+                wrapped = len(out) if column.wraps else wrapped
         out.append(restyle(line, style) if style else line)
     if measured is not None:
-        return RenderedRow(tuple(out), measured.under)
+        return RenderedRow(tuple(out), measured.under, measured.truncated, measured.expanded)
     under = under_lines(spec, row, ctx, slots, cells)
     if style:
         under = tuple([restyle(line, style) for line in under])
-    return RenderedRow(tuple(out), under)
+    block = RenderedRow(tuple(out), under, tuple(truncated))
+    if wrapped < 0:
+        return block
+    last = max(at for at, (text, _) in enumerate(out[wrapped]) if ELLIPSIS in text)
+    out[wrapped] = tuple(
+        (" ".join(text.rsplit(ELLIPSIS, 1)) if at == last else text, tone)
+        for at, (text, tone) in enumerate(out[wrapped])
+    )
+    expanded = RenderedRow(tuple(out), under, block.truncated)
+    return RenderedRow(block.cells, under, block.truncated, expanded) if expands_on_cursor(spec, cells) else expanded
 
 
 _AGE = re.compile(r"\d+[smhdy]\s*$")
 
 
 def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
-    """Finds changed cells; a growing age is no change."""
+    """Returns the indices of the cells that differ between two renderings of a row, ignoring ages such as ``5m``."""
     out: list[int] = []
     for index, (before, after) in enumerate(zip(old.cells, new.cells, strict=False)):
         if before != after:
@@ -221,9 +340,10 @@ def changed_cells(old: RenderedRow, new: RenderedRow) -> frozenset[int]:
 
 
 def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: str, changed: frozenset[int]) -> Line:
-    """Returns a row's complete first line: cursor bar, mark, cells.
+    """Returns a table row's first line: the cursor indicator ``bar``, the ``mark`` symbol, then the cells.
 
-    ``name`` overrides the style of the first column; ``highlight`` is the attribute for the recently ``changed`` cells.
+    ``name`` is a style that overrides that of the first column. ``highlight`` is a text attribute, such as ``bold``,
+    for the cells whose indices are in ``changed``.
     """
     out: list[Span] = [bar, mark]
     for index, cell in enumerate(block.cells):
@@ -238,14 +358,17 @@ def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: 
 
 
 def heading_lines(text: str, blank: bool) -> tuple[Line, ...]:
-    """Returns a group's heading; text after two spaces is a remark, shown in ``faint``."""
+    """Renders the heading of a group of rows, after a blank line if ``blank`` is set.
+
+    Any text after two spaces is a remark and is dimmed.
+    """
     title, space, remark = text.partition("  ")
     line: Line = (("  ", ""), (title, "muted bold"), (space, ""), (remark, "faint"))
     return ((), line) if blank else (line,)
 
 
-def skeleton_line(slots: Sequence[Slot], row: int) -> Line:
-    """Returns a placeholder row of grey bars; their lengths vary so that it looks like a list."""
+def skeleton_line(slots: Sequence[PlacedColumn], row: int) -> Line:
+    """Returns a row of grey bars of varying length, shown in place of a table row while the data loads."""
     out: list[Span] = []
     at = 0
     for index, slot in enumerate(slots):

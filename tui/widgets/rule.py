@@ -1,4 +1,4 @@
-"""Rules around panes: the title rule, a row with text left and right, and the vertical line."""
+"""Widgets that separate panes: the horizontal title bar and the vertical line."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ class _Title(Struct, frozen=True):
 
 
 class TitleRule(CachedWidget):
-    """``━━ Services  /web ━━━━━ 13 of 14   by name ━━``: heavy and in the accent while its pane has the focus.
+    """A pane's title bar, drawn as a horizontal rule: ``━━ Services /web ━━━━━ 13 of 14  by name ━━``.
 
-    ``joints`` puts a character on a column (``{104: "┬"}``), in ``line``.
+    It is drawn heavy and in the accent colour while its pane has the focus.
     """
 
     DEFAULT_CSS = "TitleRule { width: 1fr; height: 1; }"
 
     class Clicked(Message):
-        """The rule was clicked."""
+        """Posted when the title bar is clicked."""
 
         def __init__(self, rule: TitleRule) -> None:
             super().__init__()
@@ -50,10 +50,10 @@ class TitleRule(CachedWidget):
         warn: bool | None = None,
         joints: Mapping[int, str] | None = None,
     ) -> None:
-        """Updates the given parts, and redraws only on a change.
+        """Updates the title bar, leaving any part passed as ``None`` unchanged.
 
-        Unstyled spans on the left are bold ``strong`` when active and ``muted`` otherwise; those on the right are
-        ``muted``. ``warn`` draws the line in ``warn``, for stale panes.
+        ``active`` means that its pane has the focus. ``warn`` draws the line in the warning colour, for stale data.
+        ``joints`` maps columns to junction characters, as in ``{104: "┬"}``.
         """
         old = self._title
         title = _Title(
@@ -69,7 +69,7 @@ class TitleRule(CachedWidget):
 
     @property
     def active(self) -> bool:
-        """True for the rule of the pane with the focus."""
+        """Whether the pane below this title bar has the focus."""
         return self._title.active
 
     def render_line(self, y: int) -> Strip:
@@ -82,7 +82,7 @@ class TitleRule(CachedWidget):
 
 
 class VLine(CachedWidget):
-    """Column of ``│`` in ``line``. ``joints`` are rows (from its top) with ``┤``, ``├``, ``┬`` …"""
+    """A vertical line that separates two panes."""
 
     DEFAULT_CSS = "VLine { width: 1; height: 1fr; }"
 
@@ -91,7 +91,7 @@ class VLine(CachedWidget):
         self._joints: dict[int, str] = {}
 
     def show(self, joints: Mapping[int, str]) -> None:
-        """Sets joints by row."""
+        """Sets the characters drawn where title bars meet the line, by row, as in ``{0: "┬", 12: "┤"}``."""
         if joints != self._joints:
             self._joints = dict(joints)
             self.refresh()

@@ -4,25 +4,25 @@ from __future__ import annotations
 
 
 class Scroll:
-    """Viewport of ``height`` lines, with its scroll bar thumb."""
+    """The vertical scroll position of a widget: its first visible line (``top``) and its ``height`` in lines."""
 
     def __init__(self) -> None:
         self.top = 0
         self.height = 0
 
     def clamp(self, lines: int) -> None:
-        """Keeps the viewport within the content."""
+        """Limits the scroll position so that the view stays within content that is ``lines`` long."""
         self.top = max(0, min(self.top, lines - self.height))
 
     def reveal(self, start: int, end: int) -> None:
-        """Scrolls as little as possible to show lines ``start`` to ``end``; ``start`` takes priority."""
+        """Scrolls as little as possible to show lines ``start`` to ``end``. If they do not fit, shows ``start``."""
         if end > self.top + self.height:
             self.top = end - self.height
         if start < self.top:
             self.top = start
 
     def thumb(self, lines: int) -> range:
-        """Returns the rows of the scroll bar's thumb; empty if everything is visible."""
+        """Returns the rows that the scroll bar's thumb occupies for content ``lines`` long; empty if it all fits."""
         height = self.height
         if lines <= height or height <= 0:
             return range(0)

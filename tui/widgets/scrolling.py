@@ -24,8 +24,11 @@ MOVES = {
 }
 
 
-def page(step: str, height: int) -> int | None:
-    """Returns the lines that a step (``up down page-up page-down half-up half-down``) moves by, else ``None``."""
+def lines_for_step(step: str, height: int) -> int | None:
+    """Returns the number of lines that ``step`` scrolls by.
+
+    Returns ``None`` unless ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up`` or ``half-down``.
+    """
     sizes: Sequence[tuple[str, int]] = (("", 1), ("page-", max(1, height - 1)), ("half-", max(1, height // 2)))
     for prefix, size in sizes:
         if step == f"{prefix}up":
@@ -48,7 +51,7 @@ class Scrolled(CachedWidget):
         self._dragging = False
 
     def _line_count(self) -> int:
-        """Returns the total number of lines."""
+        """Returns the total number of lines of content, visible or not."""
         raise NotImplementedError
 
     def _scrolled(self) -> None:
@@ -84,7 +87,7 @@ class Scrolled(CachedWidget):
             self.release_mouse()
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
-        """Scrolls the view; the cursor stays on its object."""
+        """Scrolls down without changing which row is selected."""
         event.stop()
         self._wheel(WHEEL)
 

@@ -1,4 +1,4 @@
-"""The list widget: virtual rows on the line API, drawn only where something changed."""
+"""The table widget: virtualised rows on Textual's line API, repainted only where something changed."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from tui.tables.model import Delta, Predicate
 from tui.tables.spec import RenderContext, TableSpec
 from tui.text.span import Line
 from tui.widgets.paint import painter_of
-from tui.widgets.rows import Slot
-from tui.widgets.scrolling import Scrolled, page
+from tui.widgets.rows import PlacedColumn
+from tui.widgets.scrolling import Scrolled, lines_for_step
 from tui.widgets.table_layout import Painted, TableLayout, TableLook
 
 #: Seconds after a key press during which rows are not reordered.
@@ -34,32 +34,32 @@ JUMP_GUARD = 0.5
 
 
 def _listed(ctx: RenderContext | None, kinds: frozenset[Kind]) -> bool:
-    """True once all of these were listed."""
+    """True once all of ``kinds`` have been loaded."""
     return ctx is not None and all(kind in ctx.snapshot.listed for kind in kinds)
 
 
 class ResourceTable(Scrolled, can_focus=True):
-    """Table of resources. The frame binds keys to its methods (:meth:`move`, :meth:`mark`, …)."""
+    """Table widget for Docker objects. Key bindings call its methods, such as :meth:`move` and :meth:`mark`."""
 
     DEFAULT_CSS = "ResourceTable { width: 1fr; height: 1fr; }"
     BAR_TOP = 1
 
     class RowHighlighted(Message):
-        """The cursor moved to another object (``None``: no rows)."""
+        """Posted when the cursor moves to another row. ``key`` is ``None`` if no row is selected."""
 
         def __init__(self, key: Key | None) -> None:
             super().__init__()
             self.key = key
 
     class RowSelected(Message):
-        """Enter (see :meth:`select`) or a double click."""
+        """Posted when a row is opened with Enter or a double click."""
 
         def __init__(self, key: Key) -> None:
             super().__init__()
             self.key = key
 
     class Sorted(Message):
-        """The sort column or direction changed, by a key or a click on the header."""
+        """Posted when the sort column or direction changes."""
 
         def __init__(self, column: str, reverse: bool) -> None:
             super().__init__()
@@ -67,7 +67,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self.reverse = reverse
 
     class Counted(Message):
-        """``shown``, ``total`` or the marks changed, so the title needs updating."""
+        """Posted when the number of shown, total or marked rows changes, so that the title can be updated."""
 
     def __init__(
         self,
@@ -87,13 +87,13 @@ class ResourceTable(Scrolled, can_focus=True):
         self._screen: list[Painted] = []
         self._last_key = float("-inf")
         self._next_sort_at = float("-inf")
-        """When the whole list may be sorted again."""
+        """Earliest time at which the whole list may be sorted again."""
         self._jumped = float("-inf")
         """When the cursor last moved automatically."""
         self._fits = (0, 0, False)
-        """Width, height and wide columns that the table was laid out for."""
+        """The (width, height, wide mode) for which the table was last laid out."""
         self._posted: tuple[Key | None, int, int, int] = (None, 0, 0, 0)
-        """Cursor, shown, total and marks as of the last posted messages."""
+        """The (cursor key, shown count, total count, mark count) last reported in messages."""
         self._highlight_timer: Timer | None = None
         self._settle_timer: Timer | None = None
         self._set_layout(TableLayout(spec, location))
@@ -105,7 +105,10 @@ class ResourceTable(Scrolled, can_focus=True):
     # Rows
 
     def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
-        """Shows another list. Sort order, faults-only and cursor come from ``location``; marks and filter are reset."""
+        """Switches to the table defined by ``spec``.
+
+        The sort order, faults-only mode and cursor come from ``location``; the marks and filter are reset.
+        """
         old = self._table
         self._set_layout(TableLayout(spec, location))
         self._table.rendered = old.rendered
@@ -130,8 +133,8 @@ class ResourceTable(Scrolled, can_focus=True):
     def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
         """Redraws the visible rows with new CPU, memory, network and disk metrics.
 
-        ``resort`` also reapplies sorting and filters that depend on them, once input is idle and within
-        ``SORT_TIME_SHARE``.
+        With ``resort``, also reapplies sorting and filters that depend on them. That waits until input is idle, and
+        uses at most the fraction ``SORT_TIME_SHARE`` of the time.
         """
         self._table.tick(ctx.now, ctx)
         if resort or self._table.first:
@@ -161,15 +164,15 @@ class ResourceTable(Scrolled, can_focus=True):
         self._apply(lambda: Delta(moved=self._table.model.filter_by(predicate, within)), by_user=True)
 
     def faults_only(self, on: bool) -> None:
-        """Shows only rows with a fault, or all."""
+        """Sets whether only rows with a problem are shown."""
         if on != self._table.model.faults:
             self._apply(lambda: Delta(moved=self._table.model.faults_only(on)), by_user=True)
 
     def set_state(self, *, notice: Sequence[Line] = (), stale: bool = False, connecting: bool | None = None) -> None:
-        """Sets the display state.
+        """Sets how the table is displayed when its data is missing or out of date.
 
-        ``notice`` replaces the rows and says why nothing can be shown. ``stale`` mutes everything. ``connecting`` shows
-        placeholder rows; if ``None``, until all kinds that the list needs have been listed.
+        ``notice`` is a message shown instead of the rows. ``stale`` dims everything. ``connecting`` shows placeholder
+        rows; if it is ``None``, they are shown until the table's data has loaded.
         """
         new_look = replace(self._look, notice=tuple(notice), stale=stale)
         if (new_look, connecting) != (self._look, self._connecting):
@@ -178,7 +181,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def wide(self) -> bool:
-        """True while wide columns are shown; by default from a width of 200."""
+        """Whether the table's extra (wide) columns are shown; by default, if the terminal has at least 200 columns."""
         return self.app.size.width >= WIDE if self._wide is None else self._wide
 
     @wide.setter
@@ -196,86 +199,85 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def rows_rendered(self) -> int:
-        """Number of rows rendered so far, for tests."""
+        """The number of times that a row has been rendered, used to detect redraws."""
         return self._table.rendered
 
     @property
     def keys(self) -> Sequence[Key]:
-        """Keys of the rows shown, from the top."""
+        """Keys of the rows that pass the filter, in display order."""
         return self._table.model.order
 
     @property
     def rows_shown(self) -> Sequence[Any]:
-        """The rows shown, from the top."""
+        """The rows that pass the filter, in display order."""
         model = self._table.model
         return [model.rows[key] for key in model.order]
 
     @property
     def rows_in_scope(self) -> Collection[Any]:
-        """All rows in the location's scope, including hidden ones."""
+        """All rows of the table, including those hidden by the filter."""
         return self._table.model.rows.values()
 
     def row_of(self, key: Key) -> Any | None:
-        """Returns the row of an object in scope, even if hidden; ``None`` if it no longer exists."""
+        """Returns the row with this key, even if the filter hides it; ``None`` if it does not exist."""
         return self._table.model.rows.get(key)
 
     @property
     def shown(self) -> int:
-        """Rows after filter and faults-only."""
+        """Number of rows that pass the filter and faults-only mode."""
         return len(self._table.model.order)
 
     @property
     def total(self) -> int:
-        """Number of rows in the location's scope."""
+        """The number of rows in the table, including those hidden by the filter."""
         return len(self._table.model.rows)
 
     @property
     def sort(self) -> tuple[str, bool]:
-        """Column ID (empty for the default order) and whether the order is reversed."""
+        """The current sort order as (column ID, reversed). The ID is empty for the default order."""
         return self._table.model.sort, self._table.model.reverse
 
     @property
-    def column_layout(self) -> tuple[Slot, ...]:
-        """Columns shown, each with its first cell and its width."""
+    def column_layout(self) -> tuple[PlacedColumn, ...]:
+        """The visible columns, each with its offset and width."""
         return self._table.slots
 
     # Cursor and marks
 
     @property
     def cursor_key(self) -> Key | None:
-        """The object under the cursor."""
+        """Key of the row under the cursor, or ``None`` if no row is selected."""
         return self._table.model.cursor
 
     @property
     def cursor_row(self) -> Any | None:
-        """The row under the cursor."""
         model = self._table.model
         return None if model.cursor is None else model.rows.get(model.cursor)
 
     @property
     def left_key(self) -> Key | None:
-        """Key to restore the cursor to: its current, vanished or pending object.
+        """Key of the row to select when the user returns to this list; see ``TableModel.cursor_to_restore``.
 
-        ``None`` if the cursor simply stays on the first row.
+        ``None`` if the table keeps its cursor on the top row and the user has not moved it yet.
         """
         table = self._table
-        return None if table.spec.follows and not table.moved_by_user else table.model.cursor_to_restore
+        return None if table.spec.cursor_stays_on_top and not table.moved_by_user else table.model.cursor_to_restore
 
     @property
     def marks(self) -> frozenset[Key]:
-        """Marked objects, hidden ones as well."""
+        """Keys of the marked rows, including those hidden by the filter."""
         return frozenset(self._table.model.marks)
 
     @property
     def hidden_marks(self) -> int:
-        """Number of marked rows that are not shown."""
+        """The number of marked rows that the filter hides."""
         return self._table.model.hidden_marks
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """The visible marked objects in order, else the one under the cursor.
+        """Keys of the visible marked objects or, if none is marked, of the selected object.
 
-        Empty if that one vanished, or if the cursor has only just jumped to it.
+        Empty if the selected object has disappeared, or if the cursor has just moved to it automatically.
         """
         if not self.marks and self._clock() - self._jumped < JUMP_GUARD:
             return ()
@@ -283,27 +285,30 @@ class ResourceTable(Scrolled, can_focus=True):
 
     @property
     def no_targets_reason(self) -> str:
-        """Why there are no targets, as a sentence fragment."""
+        """Explains why there is no row to act on, such as ``the marked rows are hidden (2)``."""
         model = self._table.model
         if model.marks:
-            return f"what is marked is hidden ({len(model.marks)})"
+            return f"the marked rows are hidden ({len(model.marks)})"
         if model.marks_lost:
-            return "what was marked is gone; mark again, or move the cursor"
-        return self.no_row_reason if model.cursor is None else "the rows moved just now; press it again"
+            return "the marked rows no longer exist; mark again or move the cursor"
+        return self.no_row_reason if model.cursor is None else "the rows just moved; press the key again"
 
     @property
     def no_row_reason(self) -> str:
-        """Why no row is under the cursor, as a sentence fragment."""
+        """Explains why no row is selected, such as ``web no longer exists; move the cursor first``."""
         gone = self._table.model.lost is not None
         return f"{self._table.lost}; move the cursor first" if gone else "no row is under the cursor"
 
     def move(self, step: str) -> None:
-        """Moves the cursor by ``up down page-up page-down half-up half-down home end``; else raises ``LookupError``."""
+        """Moves the cursor by one step. Raises ``LookupError`` for an unknown step.
+
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home`` or ``end``.
+        """
         table = self._table
         count = len(table.model.order)
         by = {"home": -count, "end": count}.get(step)
         if by is None:
-            by = page(step, table.scroll.height)
+            by = lines_for_step(step, table.scroll.height)
             if by is None:
                 raise LookupError(step)
             if table.spec.under is not None and abs(by) > 1:
@@ -312,7 +317,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._moved()
 
     def _lines_as_rows(self, by: int) -> int:
-        """Converts a distance in lines to rows, for rows with several lines."""
+        """Returns how many rows the cursor must move to cover ``by`` screen lines, since a row can span several."""
         table = self._table
         index = table.model.index(table.model.cursor)
         line = min(max(table.row_lines.top(index) + by, 0), table.row_lines.lines - 1)
@@ -320,17 +325,20 @@ class ResourceTable(Scrolled, can_focus=True):
         return rows or (1 if by > 0 else -1)
 
     def move_to(self, key: Key) -> None:
-        """Moves the cursor to an object, or as soon as it appears."""
+        """Moves the cursor to an object. If it is not shown yet, the cursor moves once it appears."""
         self._table.model.move_to(key)
         self._moved()
 
     def follow(self, key: Key) -> None:
-        """Moves the cursor to the successor of a vanished row. Keys act on it only after ``JUMP_GUARD`` seconds."""
+        """Moves the cursor to ``key`` on the program's initiative, such as when a task replaces the selected one.
+
+        Actions ignore the row for ``JUMP_GUARD`` seconds, so that a key meant for the old row does not affect it.
+        """
         self.move_to(key)
         self._jumped = self._clock()
 
     def _moved(self) -> None:
-        """Handles a cursor move by the user."""
+        """Scrolls to the cursor and redraws after the user has moved it."""
         self._jumped = float("-inf")
         self._last_key = self._clock()
         self._table.moved_by_user = True
@@ -338,7 +346,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def select(self) -> None:
-        """Posts :class:`RowSelected` for the cursor."""
+        """Posts :class:`RowSelected` for the selected row."""
         if self.cursor_key is not None:
             self.post_message(self.RowSelected(self.cursor_key))
 
@@ -360,7 +368,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self.move("down")
 
     def mark_range(self) -> None:
-        """Marks all from the last mark to the cursor."""
+        """Marks all rows from the last mark to the cursor."""
         self._table.model.mark_range()
         self._sync()
 
@@ -394,14 +402,14 @@ class ResourceTable(Scrolled, can_focus=True):
     # Changing
 
     def _apply(self, change: Callable[[], Delta], *, by_user: bool = False) -> None:
-        """Changes the model, keeping the cursor's row on the same screen line if possible.
+        """Calls ``change`` to update the model, keeping the selected row on the same screen line if possible.
 
-        With ``by_user``, the user changed the filter or order, and the cursor stays on its object.
+        ``by_user`` means that the user changed the filter or sort order; the same object then stays selected.
         """
         table = self._table
         anchor, model = table.anchor(), table.model
         cursor, first = model.cursor, model.order[0] if model.order else None
-        stays = not by_user and (table.spec.follows or not _listed(model.ctx, table.spec.needs))
+        stays = not by_user and (table.spec.cursor_stays_on_top or not _listed(model.ctx, table.spec.needs))
         stays = stays and not table.moved_by_user and model.pending_cursor is None and cursor == first
         delta = change()
         if stays and model.order:
@@ -414,7 +422,10 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def _settle(self) -> None:
-        """Sorts rows that were held in place, once input is idle and within ``SORT_TIME_SHARE``."""
+        """Re-sorts the rows that updates left out of order.
+
+        Waits until input is idle, and uses at most the fraction ``SORT_TIME_SHARE`` of the time.
+        """
         self._settle_timer = None
         started = self._clock()
         wait = max(self._last_key + HOLD, self._next_sort_at) - started
@@ -435,7 +446,7 @@ class ResourceTable(Scrolled, can_focus=True):
     # Drawing
 
     def _sync(self) -> None:
-        """Draws the lines that differ from what is on the screen, and posts what changed."""
+        """Repaints the lines that differ from the screen, and posts messages for cursor and count changes."""
         table = self._table
         now = self._clock()
         old, bars = self._screen, self._thumb
@@ -447,7 +458,6 @@ class ResourceTable(Scrolled, can_focus=True):
         self._post_changes()
 
     def _compose_screen(self, now: float) -> None:
-        """Lays out all screen lines."""
         table = self._table
         model, ctx = table.model, table.model.ctx
         connecting = not _listed(ctx, table.spec.needs) if self._connecting is None else self._connecting
@@ -479,7 +489,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self.post_message(self.Counted())
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Applies a new size before painting, so that the first frame at that size is already correct."""
+        """Lays out the table again first if it was resized, so that the first frame at the new size is correct."""
         if self._fits != self._measure():
             self._fit()
             self._compose_screen(self._clock())
@@ -496,7 +506,7 @@ class ResourceTable(Scrolled, can_focus=True):
         return self.size.width, self.size.height, self.wide
 
     def _fit(self) -> None:
-        """Lays out the columns for the current size."""
+        """Lays out the table's columns and rows for the widget's current size."""
         self._strips.clear()
         self._fits = self._measure()
         self._table.resize(*self._fits)
@@ -513,7 +523,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._sync()
 
     def on_mount(self) -> None:
-        """Posts changes made before it was mounted."""
+        """Posts messages for changes made before the widget was mounted."""
         self._sync()
 
     def watch_has_focus(self, has_focus: bool) -> None:

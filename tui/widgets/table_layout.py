@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from math import inf
 from typing import Any
 
 from msgspec import Struct
@@ -34,10 +35,12 @@ _NO_CELLS: frozenset[int] = frozenset()
 _BARS = 8
 #: Lines that the message of an empty list takes, with the heading.
 _MESSAGE = 5
+#: Seconds after which a column that was dropped for being mostly empty is measured again.
+_MEASURE_INTERVAL = 5.0
 
 
 class TableLook(Struct, frozen=True):
-    """Drawing options."""
+    """Display state of a table: focus, stale or loading data, and messages to show instead of rows."""
 
     focused: bool = False
     stale: bool = False
@@ -51,23 +54,29 @@ class TableLook(Struct, frozen=True):
 
 
 class TableLayout:
-    """Table of ``width`` × ``height`` cells: a header, the rows, and pinned footer lines."""
+    """Lays out and renders a table's header, rows and footer as lines of ``width`` × ``height`` cells."""
 
     def __init__(self, spec: TableSpec[Any], location: Location) -> None:
         self.spec = spec
         self.model: TableModel[Any] = TableModel(spec, location)
         self.row_lines = RowLines()
         self.scroll = Scroll()
-        self.slots: tuple[rows.Slot, ...] = ()
+        self.slots: tuple[rows.PlacedColumn, ...] = ()
         self.width = self.height = 0
         self.rendered = 0
         self.moved_by_user = False
-        """Whether the cursor was ever moved: an untouched list stays at its start."""
+        """Whether the user has moved the cursor. Until then, the list stays scrolled to the top."""
         self._wide = False
         self.first = ""
-        """The sort column, if it belongs to a group."""
+        """ID of the sort column, if it has a ``Column.group``. That group's columns are the last to be hidden for lack
+        of space.
+        """
+        self._content: rows.ColumnMeasurements | None = None
+        """Column measurements. ``None`` until a cell is truncated, since most lists never need measuring."""
+        self._measure_at = inf
+        """Time at which the columns are next measured."""
         self._opened: Key | None = None
-        """The row that is expanded, if only the one under the cursor is."""
+        """The expanded row, in tables that expand only the row under the cursor."""
         self._blocks: dict[Key, rows.RenderedRow] = {}
         self._before: dict[Key, rows.RenderedRow] = {}
         self._under: dict[Key, int] = {}
@@ -76,9 +85,11 @@ class TableLayout:
         self._headings: dict[int, tuple[Line, ...]] = {}
         self._foot: tuple[Line, ...] = ()
         self.lost = ""
-        """What happened to the row that had the cursor, as a sentence fragment; empty while the cursor is on a row."""
+        """Why the selected row disappeared, such as ``web no longer exists``; empty while a row is selected."""
         self._end: tuple[Line, ...] = ()
-        """Lines after the last row."""
+        """Lines drawn after the last table row: the notice for a selected row that has disappeared from the end of the
+        table.
+        """
 
     # Size and rows
 
@@ -87,16 +98,17 @@ class TableLayout:
         if (width, wide) != (self.width, self._wide):
             self._blocks.clear()
             self._under.clear()
+            self._content = None
             self.slots = rows.place_columns(self.spec, width, wide, self.first)
         self.width, self.height, self._wide = width, height, wide
         self.relayout(self.anchor())
         self.reveal()
 
     def anchor(self) -> tuple[Key | None, int]:
-        """Returns the row that keeps its screen position, and its line.
+        """Returns the key and screen line of the row that should stay in place during an update.
 
-        That is the cursor's row if visible (the one above it if it vanished), else the first visible row. A list sorted
-        by a metric stays at its top, so that the busiest rows remain in view.
+        This is the selected row if it is visible (or the row above, if it was removed), otherwise the first visible
+        row. A list sorted by a metric stays scrolled to the top, so that the busiest rows remain in view.
         """
         model, scroll = self.model, self.scroll
         if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):
@@ -112,13 +124,19 @@ class TableLayout:
         return None, 0
 
     def changed(self, delta: Delta, anchor: tuple[Key | None, int]) -> None:
-        """Applies a model update; ``anchor`` is from before the update."""
+        """Updates the layout after the rows have changed as ``delta`` describes.
+
+        ``anchor`` is the result of calling :meth:`anchor` before the change; that row stays on its screen line.
+        """
         by = self.model.sort or next(iter(self.spec.order), "")
         first = next((column.id for column in self.spec.columns if column.id == by and column.group), "")
         if first != self.first:
             self.first = first
             self._blocks.clear()
+            self._content = None
             self.slots = rows.place_columns(self.spec, self.width, self._wide, first)
+        if self._content is not None and self.model.sort not in self._content.filled:
+            self._measure_at = -inf
         if delta.everything:
             self._before, self._blocks = self._blocks, {}
             self._under.clear()
@@ -138,7 +156,7 @@ class TableLayout:
             self._pin_foot()
 
     def relayout(self, anchor: tuple[Key | None, int]) -> None:
-        """Recounts the lines, keeping the anchor on its screen line if possible."""
+        """Recomputes the rows' line positions, keeping the ``anchor`` row on its screen line if possible."""
         model, spec = self.model, self.spec
         self._pin_foot()
         spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.under is not None
@@ -162,7 +180,7 @@ class TableLayout:
         self.scroll.clamp(self.row_lines.lines)
 
     def _placeholder_lines(self) -> tuple[Line, ...]:
-        """Returns the line that replaces the cursor's row after it has vanished."""
+        """Returns a line such as ``web no longer exists``, shown in place of the selected row after it disappears."""
         lost = self.model.lost
         if lost is None:
             self.lost = ""
@@ -172,8 +190,8 @@ class TableLayout:
         name = plain(block.cells[at]).strip() if block is not None and at < len(block.cells) else ""
         if name or not self.lost:
             # A row that a filter hides is still there.
-            fate = "is not among these any more" if lost[0] in self.model.rows else "is gone"
-            self.lost = f"{name or 'its row'} {fate}"
+            fate = "no longer matches" if lost[0] in self.model.rows else "no longer exists"
+            self.lost = f"{name or 'the row'} {fate}"
         return ((("▌", "muted"), (" ", ""), (self.lost, "muted")),) if self.model.order else ()
 
     def _taller(self, delta: Delta) -> bool:
@@ -192,11 +210,11 @@ class TableLayout:
         return under
 
     def _is_open(self, key: Key) -> bool:
-        """True if the lines below a row are shown."""
+        """Returns whether a row's extra lines, such as its error, are shown."""
         return key == self.model.cursor or not rows.expands_on_cursor(self.spec, self.width)
 
     def _sizes(self) -> list[int] | None:
-        """Number of lines of each row; ``None`` if one each."""
+        """Returns the line count of each row, or ``None`` if all rows have one line."""
         if self.spec.under is None:
             return None
         line_counts, order = self._under, self.model.order
@@ -230,7 +248,7 @@ class TableLayout:
             self.scroll.clamp(self.row_lines.lines)
 
     def row_at(self, y: int) -> Key | None:
-        """The row on a line of the screen."""
+        """Returns the key of the row at screen line ``y``."""
         if not 1 <= y <= self.scroll.height:
             return None
         index, line = self.row_lines.at(self.scroll.top + y - 1)
@@ -267,12 +285,40 @@ class TableLayout:
         self.rendered += 1
         block = rows.render(self.spec, self.model.rows[key], ctx, self.slots, self.width, measured)
         self._blocks[key] = block
+        known = self._content.widths if self._content is not None else {}
+        if any(size > known.get(id, 0) for id, size in block.truncated) and not self.spec.fixed_columns:
+            self._measure_at = -inf
         return block
 
-    def tick(self, now: float, measured: RenderContext | None = None) -> bool:
-        """Rerenders visible rows for time-dependent cells, each at its own interval; returns whether any changed.
+    def _fit_columns(self, clock: float) -> bool:
+        """Resizes the columns to fit their content if a measurement is due.
 
-        ``measured`` is a context with new metrics, for which all visible rows are rerendered.
+        Returns whether the column layout changed.
+        """
+        model = self.model
+        if clock < self._measure_at or model.ctx is None:
+            return False
+        keys = dict.fromkeys((*model.order[: rows.MEASURED_ROWS], *(model.order[index] for index in self.visible())))
+        columns = [slot.column for slot in rows.place_columns(self.spec, self.width, self._wide, self.first)]
+        sample = [model.rows[key] for key in keys]
+        content = rows.measure(columns, sample, model.ctx, self._content or rows.ColumnMeasurements())
+        # The sort column stays on screen, however empty it is.
+        self._content = rows.ColumnMeasurements(content.widths, content.filled | {model.sort})
+        slots = rows.place_columns(self.spec, self.width, self._wide, self.first, self._content)
+        self._measure_at = clock + _MEASURE_INTERVAL if len(slots) < len(columns) else inf
+        if slots == self.slots:
+            return False
+        anchor, self.slots = self.anchor(), slots
+        for cache in (self._blocks, self._before, self._under, self._highlights):
+            cache.clear()
+        self.relayout(anchor)
+        return True
+
+    def tick(self, now: float, measured: RenderContext | None = None) -> bool:
+        """Re-renders the visible rows so that ages stay current. Returns whether any row changed.
+
+        Rows that rarely change are re-rendered less often. To update all visible rows with new metrics, pass a render
+        context that has them as ``measured``.
         """
         model = self.model
         if model.ctx is None:
@@ -305,13 +351,13 @@ class TableLayout:
         return differs or taller
 
     def expire_highlights(self, clock: float) -> float | None:
-        """Removes expired highlights, and returns when the next one expires."""
+        """Stops highlighting cells that changed a while ago. Returns when the next highlight expires, if any."""
         for key in [key for key, (_, until) in self._highlights.items() if until <= clock]:
             del self._highlights[key]
         return min((until for _, until in self._highlights.values()), default=None)
 
     def screen(self, view: TableLook, clock: float) -> list[Painted]:
-        """Returns all lines from the header to the footer, reusing rows that were already rendered."""
+        """Renders the table's visible lines, from the header to the footer, each with its background style."""
         body: list[Painted]
         head: Line = ()
         if view.notice:
@@ -322,8 +368,10 @@ class TableLayout:
         elif not self.model.order:
             body = self._empty(view)
         else:
-            head = rows.head_line(self.slots, self.model.sort, self._upwards())
             body = self._rows(view, clock)
+            if self._fit_columns(clock):
+                body = self._rows(view, clock)
+            head = rows.head_line(self.slots, self.model.sort, self._upwards())
         self._before.clear()
         del body[self.scroll.height :]
         body += [((), "")] * (self.scroll.height - len(body))
@@ -351,6 +399,7 @@ class TableLayout:
             current = key == model.cursor
             base, bar, name = "", _NO_SPAN, ""
             if current:
+                block = block.expanded or block
                 base = "on_sel" if view.focused else "on_selx"
                 bar = ("▌", "accent" if view.focused else "muted")
                 name = "strong bold" if view.focused else ""
@@ -377,17 +426,19 @@ class TableLayout:
         hidden = len(self.model.rows)
         others = getattr(ctx.snapshot, self.spec.id, ()) if ctx is not None else ()
         if self.model.location.scope and others and not hidden and ctx is not None:
-            title = f"No {self.spec.title.lower()} of {name_of(ctx.snapshot, self.model.location.scope[-1])}."
-            hint = "esc goes back."
+            title = f"No {self.spec.title.lower()} for {name_of(ctx.snapshot, self.model.location.scope[-1])}."
+            hint = "Press esc to go back."
         if hidden:
-            what = f"{hidden:,} {'is' if hidden == 1 else 'are'} hidden"
+            hidden_note = f"{hidden:,} {'is' if hidden == 1 else 'are'} hidden"
             if view.filter_text:
                 title = f"Nothing matches /{view.filter_text}."
-                hint = "  ".join(filter(None, (view.hint, f"{what[:1].upper()}{what[1:]}; esc clears the filter.")))
+                hint = "  ".join(
+                    filter(None, (view.hint, f"{hidden_note[:1].upper()}{hidden_note[1:]}; esc clears the filter."))
+                )
             elif self.model.faults:
-                title, hint = "Nothing is wrong here.", f"{what}; f2 shows all."
+                title, hint = "No problems found.", f"{hidden_note}; f2 shows all."
             else:
-                title, hint = "Nothing to show.", f"{what}."
+                title, hint = "Nothing to show.", f"{hidden_note}."
         lines: list[Line] = []
         for text, style in ((title, "strong bold"), ("", ""), (hint, "muted")):
             for line in wrap_line(((text, style),), max(10, self.width - 4)):

@@ -1,4 +1,4 @@
-"""Checks for flag values that the engine rejects, accepts but cannot run, or silently drops because it is too old."""
+"""Detects flag values that the engine rejects, accepts but cannot run, or is too old to support."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
-from backends.change.cli.environment import newer
+from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadValue
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.diagnostic import Diagnostic, error, warning
@@ -41,7 +41,7 @@ def capability(text: str) -> str:
 
 
 def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
-    """Checks each flag on its own, then combinations of flags."""
+    """Yields errors and warnings for flag values that the engine would reject or could not run."""
     yield from _versions(options, table, api_version)
     yield from _choices(options, table)
     yield from _ranges(options, table)
@@ -66,21 +66,21 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
 def check_api_version(
     feature: str, since: str, api_version: str, flag: str, instead: str = "leave it out"
 ) -> Iterator[Diagnostic]:
-    """Yields the CLI's error for a feature that the engine's API version does not support."""
-    if newer(since, api_version):
+    """Yields the docker CLI's error if ``feature`` needs API version ``since`` and the engine is older."""
+    if requires_newer_api(since, api_version):
         message = f'"{feature}" requires API version {since}, but the Docker daemon API version is {api_version}'
         yield error(message, flag, f"{instead}, or use a newer engine")
 
 
 def _versions(options: OptionSet, table: FlagTable, api_version: str) -> Iterator[Diagnostic]:
-    """Checks for flags that the engine is too old for but the CLI sends anyway."""
+    """Checks for flags that the CLI sends even though the engine is too old to support them."""
     for name in options:
         for since in (table[name].since, table[name].real_since):
             yield from check_api_version(f"--{name}", since, api_version, name)
     mode = options.text("mode")
     if mode.endswith("-job"):
         # An older engine would run a job as a service.
-        yield from check_api_version(f"--mode {mode}", "1.41", api_version, "mode", "choose another one")
+        yield from check_api_version(f"--mode {mode}", "1.41", api_version, "mode", "choose another mode")
 
 
 def _choices(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
@@ -121,16 +121,18 @@ def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
         elif name.endswith("-max-failure-ratio") and not 0 <= value <= 1:
             yield error(f"{plain} must be between 0 and 1", name, "such as 0.25")
         elif name == "health-retries" and value < 0:
-            yield error("Retries in healthcheck cannot be negative", name, "0 to inherit, or more")
+            yield error("Retries in healthcheck cannot be negative", name, "1+, or 0 to inherit")
         elif name.startswith("health-") and name != "health-retries" and 0 < value < 1e6:
             yield error(f"{plain} cannot be less than 1ms", name, "1ms or more, or 0 to inherit")
         elif name in _DURATION_FLAGS and value < 0:
             yield error(f"{plain} cannot be negative", name, "0s or more")
         elif name == "limit-pids" and value < 0:
-            yield error("PidsLimit cannot be negative", name, "0 for none, or more")
+            yield error("PidsLimit cannot be negative", name, "1+, or 0 for none")
         elif name == "replicas" and value > 10_000:
-            yield warning(f"{value:.0f} replicas are more than a swarm usually bears.", name, "start with fewer")
-    for what in ("memory", "cpu"):
-        limit, reservation = values.get(f"limit-{what}"), values.get(f"reserve-{what}")
+            yield warning(f"{value:.0f} replicas is more than a swarm can usually handle.", name, "start with fewer")
+    for resource in ("memory", "cpu"):
+        limit, reservation = values.get(f"limit-{resource}"), values.get(f"reserve-{resource}")
         if limit and reservation and reservation > limit:
-            yield warning(f"More {what} is reserved than the limit allows.", f"reserve-{what}", "at most the limit")
+            yield warning(
+                f"More {resource} is reserved than the limit allows.", f"reserve-{resource}", "at most the limit"
+            )

@@ -50,10 +50,12 @@ def registry_auth(image: str) -> str:
 
 
 def _from_environment(server: str) -> tuple[Mapping[str, str], BadCommand | None]:
-    """Returns (credentials, error) from ``DOCKER_AUTH_CONFIG`` (docker 28.3), which takes precedence."""
+    """Returns (credentials, error) from ``DOCKER_AUTH_CONFIG`` (docker 28.3), which overrides ``config.json``."""
     text = os.environ.get("DOCKER_AUTH_CONFIG", "")
     try:
-        auths = docker_config.fields(docker_config.value(text.encode("utf-8", "surrogateescape"))).get("auths")
+        auths = docker_config.fields(docker_config.parse_first_json(text.encode("utf-8", "surrogateescape"))).get(
+            "auths"
+        )
         if not isinstance(auths, dict) or server not in auths:
             return {}, None
         return docker_config.credentials(str(docker_config.fields(auths[server]).get("auth", ""))), None
@@ -86,7 +88,7 @@ def _from_helper(name: str, server: str) -> Mapping[str, str]:
     except FileNotFoundError:
         raise _helper_error(program, server, "is not installed") from None
     except (OSError, subprocess.TimeoutExpired) as error:
-        reason = getattr(error, "strerror", "") or f"did not answer within {_HELPER_TIMEOUT:g} s"
+        reason = getattr(error, "strerror", "") or f"did not respond within {_HELPER_TIMEOUT:g} s"
         raise _helper_error(program, server, f"cannot be used: {reason}") from error
     output = (done.stdout.strip() or done.stderr.strip()).decode("utf-8", "replace")
     if done.returncode:
@@ -94,7 +96,7 @@ def _from_helper(name: str, server: str) -> Mapping[str, str]:
             return {}
         raise _helper_error(program, server, f"failed: {output or f'exit code {done.returncode}'}")
     try:
-        response = docker_config.fields(docker_config.value(done.stdout))
+        response = docker_config.fields(docker_config.parse_first_json(done.stdout))
     except ValueError as error:
         raise _helper_error(program, server, "returned something other than credentials") from error
     user, secret = str(response.get("username", "")), str(response.get("secret", ""))
@@ -105,7 +107,7 @@ def _from_helper(name: str, server: str) -> Mapping[str, str]:
 
 def _helper_error(program: str, server: str, problem: str) -> BadCommand:
     return refuse(
-        f"{program}, which keeps the credentials for {server}, {problem}.",
+        f"{program}, which stores the credentials for {server}, {problem}.",
         _FLAG,
         "install it, or correct credsStore and credHelpers in docker's config.json",
     )

@@ -1,4 +1,4 @@
-"""What a command needs besides the engine: environment variables, files, standard input, registry credentials."""
+"""A command's local inputs: environment variables, files, standard input and registry credentials."""
 
 from __future__ import annotations
 
@@ -43,36 +43,40 @@ def _proxies() -> Mapping[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class CommandEnvironment:
-    """Everything that a command reads from this machine; tests replace it."""
+    """Provides a command's local inputs; replaceable in tests."""
 
     environ: Mapping[str, str] = field(default_factory=lambda: dict(os.environ), repr=False)
     read_file: Callable[[str], bytes] = _read
-    """Raises ``OSError``."""
+    """Reads a file by path. Raises ``OSError``."""
     folder: str = ""
-    """The working directory, for ``source=./data``; empty means that of the process."""
+    """Base directory for relative paths such as ``source=./data``; empty for the process's working directory."""
     read_input: Callable[[], bytes] = _nothing
-    """Standard input, for ``secret create NAME -`` and ``swarm unlock``."""
+    """Reads standard input, for ``secret create NAME -`` and ``swarm unlock``."""
     credentials: Credentials = _stored_credentials
-    """May block on a credential store, so it is called on a thread."""
+    """Looks up registry credentials. May block on a credential store, so it is called in a thread."""
     proxies: Callable[[], Mapping[str, str]] = _proxies
-    """Proxy variables for new containers, from docker's ``config.json``: ``HTTP_PROXY``."""
+    """Returns the proxy variables for new containers, such as ``HTTP_PROXY``, from docker's ``config.json``."""
     api_version: str = ""
     """The engine's API version, if known; flags that need a newer one are rejected."""
     state: str = ""
-    """Directory that stores the last deploy of each stack; empty keeps it in memory (the demo)."""
+    """Directory that stores the last deployment of each stack. If empty, as in the demo, deployments are kept in
+    memory.
+    """
     pending: frozenset[tuple[str, str]] = frozenset()
-    """(noun, name) of secrets and configs that do not exist yet, but will when the command is sent."""
+    """The secrets and configs that do not exist yet but will be created before the command is sent, as pairs such as
+    ``("secret", "db-password")``.
+    """
 
     def file(self, path: str, flag: str) -> bytes:
-        """Reads a file. Raises ``BadCommand`` with the CLI's message."""
+        """Reads the file given with ``flag``. Raises ``BadCommand`` with the docker CLI's message."""
         try:
             return self.read_file(path)
         except OSError as error:
             reason = (error.strerror or str(error)).lower()
-            raise refuse(f"open {path}: {reason}", flag, "the path of a file that can be read") from error
+            raise refuse(f"open {path}: {reason}", flag, "the path of a readable file") from error
 
     def text(self, path: str, flag: str) -> str:
-        """Reads a text file. Raises ``BadCommand``."""
+        """Reads the UTF-8 file given with ``flag``. Raises ``BadCommand``."""
         try:
             return self.file(path, flag).decode("utf-8-sig")
         except UnicodeDecodeError:
@@ -83,8 +87,8 @@ class CommandEnvironment:
         return os.path.normpath(os.path.join(self.folder or os.getcwd(), path))
 
 
-def newer(since: str, version: str) -> bool:
-    """Returns true if API version ``since`` is newer than the engine's; an unknown engine is new enough."""
+def requires_newer_api(since: str, version: str) -> bool:
+    """Returns whether API version ``since`` is newer than the engine's ``version``; false if ``version`` is unknown."""
     return bool(version) and _numbers(since) > _numbers(version)
 
 

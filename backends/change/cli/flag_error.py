@@ -1,4 +1,4 @@
-"""Errors in a command line or a form, as values."""
+"""Error types for command lines and forms."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class FilePosition:
 
     path: str
     line: int
-    """1-based."""
+    """1-based line number."""
     column: int = 0
     text: tuple[str, ...] = field(default=(), repr=False)
     """The lines of the file."""
@@ -31,19 +31,20 @@ class FlagError:
     """An error message with its position in a command line or its field in a form."""
 
     message: str
-    """The docker CLI's own message, if it has one."""
+    """The error text; the same as the docker CLI's where the CLI reports this error too."""
     flag: str = ""
-    """Name of the flag without dashes, or of the argument in capitals (``IMAGE``); empty for the line itself."""
+    """Flag name without dashes, or argument name in upper case (``IMAGE``); empty if the error concerns the whole line.
+    """
     start: int = -1
-    """Offset in the typed text; -1 if there is none (a form, a missing argument)."""
+    """Start offset in the command line; -1 if there is no position, as for a form or a missing argument."""
     end: int = -1
     instead: str = ""
-    """Advice, as a sentence fragment: ``such as 10s, 1m30s or 2h``."""
+    """The suggested fix, as a sentence fragment: ``such as 10s, 1m30s or 2h``."""
     file: FilePosition | None = None
     """Position in a file that the command refers to."""
 
     def at(self, start: int, end: int) -> FlagError:
-        """Returns a copy with the given position, unless the error already has one."""
+        """Returns a copy with the given offsets in the command line, unless the error already has a position."""
         return self if self.start >= 0 else replace(self, start=start, end=end)
 
 
@@ -56,7 +57,9 @@ class BadValue(ValueError):
 
 @contextmanager
 def part_of_value(part: str) -> Iterator[None]:
-    """Attributes any ``BadValue`` raised in the block to ``part``, unless it already names one."""
+    """Marks ``part`` as the offending substring of any ``BadValue`` raised in the block, unless the error already names
+    one.
+    """
     try:
         yield
     except BadValue as error:
@@ -65,7 +68,7 @@ def part_of_value(part: str) -> Iterator[None]:
 
 
 class BadCommand(Exception):
-    """A command that cannot be sent. Carries ``FlagError`` values up to the caller that returns them."""
+    """Raised for a command that cannot be sent. A caller catches it and returns its ``FlagError`` values."""
 
     def __init__(self, *errors: FlagError) -> None:
         super().__init__(errors[0].message if errors else "")
@@ -73,7 +76,7 @@ class BadCommand(Exception):
 
 
 def refuse(message: str, flag: str = "", instead: str = "") -> BadCommand:
-    """Builds a ``BadCommand`` with a single error."""
+    """Builds a ``BadCommand`` with a single error, for the caller to raise. ``instead`` is the fix to suggest."""
     return BadCommand(FlagError(message, flag, instead=instead))
 
 
@@ -81,4 +84,4 @@ def did_you_mean(name: str, candidates: Iterable[str]) -> str:
     """Returns ``did you mean web?`` or a list of the candidates; empty if there are none."""
     names = sorted(set(candidates))
     near = get_close_matches(name, names, n=1, cutoff=0.6)
-    return f"did you mean {near[0]}?" if near else listing(names, 6)
+    return f"did you mean {near[0]}?" if near else f"available: {listing(names, 6)}" if names else ""

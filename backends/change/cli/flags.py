@@ -1,4 +1,6 @@
-"""Flag declarations shared by the parser, renderer, forms, help and completion, and flag values in a request."""
+"""Flag declarations (shared by the parser, renderer, forms, help and completion) and ``OptionSet``, which stores a
+request's flag values.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +18,14 @@ class Source(StrEnum):
 
     NONE = ""
     CHOICES = "choices"
-    """The flag's own ``choices``."""
+    """The values listed in ``Flag.choices``."""
     IMAGE = "image"
     NETWORK = "network"
     SERVICE = "service"
     CONTAINER = "container"
     NODE = "node"
     NODE_LABEL = "node-label"
-    """Constraint and preference keys: ``node.labels.zone``, with the values that nodes have."""
+    """Keys for constraints and preferences, such as ``node.labels.zone``, and their values on the nodes."""
     SECRET = "secret"
     CONFIG = "config"
     VOLUME = "volume"
@@ -66,21 +68,21 @@ class Section(StrEnum):
     ADDRESSES = "Addresses"
     OPTIONS = "Driver options"
     SWARM = "Swarm"
-    SENDING = "Sending"
+    SENDING = "Command options"
     """Flags that affect the command rather than the object: ``--detach``, registry credentials."""
 
 
 @dataclass(frozen=True, slots=True)
 class Flag:
-    """A flag of one or more verbs."""
+    """A command-line flag of one or more docker subcommands."""
 
     name: str
-    """Without dashes."""
+    """The long name, without dashes."""
     type: ValueType
     help: str
     section: Section
     part: Any = None
-    """Writes the value to the object's spec and reads it back (``service.parts.SpecPart``)."""
+    """The ``service.parts.SpecPart`` that maps the flag's value to and from the object's spec."""
     short: str = ""
     repeatable: bool = False
     """If true, each use adds a value; otherwise the last one wins."""
@@ -89,11 +91,13 @@ class Flag:
     since: str = ""
     """Minimum API version, as enforced by the CLI; empty means any supported version (1.24)."""
     real_since: str = ""
-    """Minimum API version if the CLI does not enforce one: an older engine silently drops the flag."""
+    """Minimum API version of a flag that the CLI does not check; an older engine silently ignores the flag."""
     source: Source = Source.NONE
+    suffixes: tuple[str, ...] = ()
+    """File name suffixes to which ``Source.FILE`` limits its suggestions. Any path can still be typed."""
     choices: tuple[str, ...] = ()
     secret: bool = False
-    """Its value is never written anywhere (a join token)."""
+    """True if the value must never be written anywhere, such as a join token."""
 
     def __post_init__(self) -> None:
         if self.choices and not self.source:
@@ -111,7 +115,7 @@ class Flag:
 
 
 class FlagTable(dict[str, Flag]):
-    """The flags of one verb by name, in rendering order."""
+    """The flags of one docker subcommand by name, in the order used when a command line is generated."""
 
     def __init__(
         self, flags: Iterable[Flag], aliases: Mapping[str, str] = MappingProxyType({}), ignored: Iterable[Flag] = ()
@@ -130,7 +134,6 @@ class FlagTable(dict[str, Flag]):
         return self.get(self.aliases.get(name, name)) or self.ignored.get(name)
 
     def short(self, letter: str) -> Flag | None:
-        """Looks up a flag by its shorthand letter."""
         return next((flag for flag in (*self.values(), *self.ignored.values()) if flag.short == letter), None)
 
 
@@ -143,7 +146,7 @@ DETACH = Flag(
     since="1.29",
 )
 QUIET = Flag("quiet", BOOL, "Suppress progress output", Section.SENDING, short="q")
-#: Flags for ``FlagTable.ignored`` that several verbs have.
+#: Flags for ``FlagTable.ignored`` that several subcommands have.
 DETACH_KEYS = Flag("detach-keys", STRING, "Override the key sequence for detaching a container", Section.SENDING)
 CONTENT_TRUST = Flag("disable-content-trust", BOOL, "Skip image verification (deprecated)", Section.SENDING)
 KERNEL_MEMORY = Flag("kernel-memory", BYTES, "Kernel memory limit (deprecated)", Section.RESOURCES)
@@ -151,16 +154,17 @@ KERNEL_MEMORY = Flag("kernel-memory", BYTES, "Kernel memory limit (deprecated)",
 
 @dataclass(frozen=True, slots=True)
 class OptionSet:
-    """Flag names and their values as typed; flags that were not given are absent.
+    """The flags given in a docker command, with their values as typed.
 
-    Items follow the order of the verb's table, so equivalent command lines produce equal options.
+    Items follow the order of the subcommand's ``FlagTable``, so equivalent command lines compare equal.
     """
 
     items: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
     @classmethod
     def of(cls, table: FlagTable, values_by_flag: Mapping[str, Iterable[str]]) -> OptionSet:
-        """Sorts values into table order, keeping only the last value of a non-repeatable flag.
+        """Builds an ``OptionSet`` with the flags in the order of ``table``. A flag that is not repeatable keeps only
+        its last value.
 
         Raises ``KeyError`` for a name that is not in the table.
         """

@@ -29,7 +29,7 @@ def reference_error(text: str) -> str:
 
 
 def with_tag(text: str) -> str:
-    """Returns the familiar form of a reference, with ``:latest`` added if it has neither tag nor digest.
+    """Returns a reference in Docker's short ("familiar") form, with ``:latest`` added if it has neither tag nor digest.
 
     An invalid reference is returned unchanged, for the engine to reject.
     """
@@ -60,7 +60,7 @@ def registry_of(text: str) -> str:
 
 
 def _split(text: str) -> tuple[str, str | None, str | None]:
-    """(name, tag, digest)."""
+    """Splits a reference into (name, tag, digest)."""
     name, at, digest = text.partition("@")
     head, colon, tag = name.rpartition(":")
     if colon and "/" not in tag:

@@ -47,14 +47,14 @@ def _escape(character: str) -> str:
 
 
 def parse_bool(text: str) -> bool:
-    """``strconv.ParseBool``."""
+    """Parses a boolean like ``strconv.ParseBool``."""
     if text in _TRUE or text in _FALSE:
         return text in _TRUE
     raise BadValue(f"strconv.ParseBool: parsing {quoted(text)}: invalid syntax")
 
 
 def parse_uint(text: str, bits: int = 64, based: bool = True) -> int:
-    """``strconv.ParseUint``; ``based`` also takes ``0x``, ``0o``, ``0b`` and underscores (base 0)."""
+    """Parses like ``strconv.ParseUint``. With ``based`` (base 0), accepts ``0x``, ``0o``, ``0b`` and underscores."""
     value = _integer(text, based)
     if value is None:
         raise BadValue(f"strconv.ParseUint: parsing {quoted(text)}: invalid syntax")
@@ -64,7 +64,7 @@ def parse_uint(text: str, bits: int = 64, based: bool = True) -> int:
 
 
 def parse_int(text: str, based: bool = True) -> int:
-    """``strconv.ParseInt`` of 64 bits."""
+    """Parses a 64-bit integer like ``strconv.ParseInt``."""
     value = _signed(text, based)
     if value is None:
         raise BadValue(f"strconv.ParseInt: parsing {quoted(text)}: invalid syntax")
@@ -102,7 +102,7 @@ def _fraction(text: str, *, needs_exponent: bool) -> Fraction | None:
 
 
 def parse_float32(text: str) -> float:
-    """32-bit ``strconv.ParseFloat``; returns the shortest number with the same float32 representation."""
+    """Parses like 32-bit ``strconv.ParseFloat``; returns the shortest decimal that has the same float32 value."""
     number = _float(text)
     try:
         bits = struct.pack("<f", number)
@@ -121,7 +121,7 @@ def _float(text: str) -> float:
     if number is None:
         non_finite = text.lstrip("+-").lower() in ("inf", "infinity", "nan")
         raise BadValue(
-            f"{text} is no number that can be sent"
+            f"{text} is not a finite number"
             if non_finite
             else f"strconv.ParseFloat: parsing {quoted(text)}: invalid syntax"
         )
@@ -132,12 +132,12 @@ def _float(text: str) -> float:
 
 
 def show_float(value: float) -> str:
-    """Formats a ratio: ``0.25``."""
+    """Formats a float for use as a flag value, such as ``0.25``."""
     return f"{value:g}"
 
 
 def parse_duration(text: str) -> int:
-    """``time.ParseDuration``: ``1m30s`` in nanoseconds."""
+    """Parses a duration such as ``1m30s`` into nanoseconds, like ``time.ParseDuration``."""
     bad = BadValue(f"time: invalid duration {quoted(text)}")
     start = 1 if text[:1] in ("+", "-") else 0
     if text[start:] == "0":
@@ -161,8 +161,8 @@ def parse_duration(text: str) -> int:
     return -total if text.startswith("-") else total
 
 
-def parse_positive_duration(text: str) -> int:
-    """Parses a non-negative duration."""
+def parse_non_negative_duration(text: str) -> int:
+    """Parses a duration such as ``1m30s`` into nanoseconds. Raises ``BadValue`` if it is negative."""
     value = parse_duration(text)
     if value < 0:
         raise BadValue("duration cannot be negative")
@@ -170,8 +170,8 @@ def parse_positive_duration(text: str) -> int:
 
 
 def show_duration(nanoseconds: int) -> str:
-    """Formats a duration in the largest unit that divides it, so that ``parse_duration`` round-trips: ``90s``,
-    ``1h``.
+    """Formats a duration in the largest unit that represents it exactly, such as ``90s`` or ``1h``. The inverse of
+    ``parse_duration``.
     """
     if nanoseconds < 0:
         return "-" + show_duration(-nanoseconds)
@@ -184,7 +184,7 @@ def show_duration(nanoseconds: int) -> str:
 
 
 def parse_size(text: str) -> int:
-    """``units.RAMInBytes``: ``512m``, ``1.5GiB`` in bytes."""
+    """Parses a size such as ``512m`` or ``1.5GiB`` into bytes, like ``units.RAMInBytes``."""
     positions = [i for i, c in enumerate(text) if c in "01234567890. "]
     if not positions:
         raise BadValue(f"invalid size: '{text}'")
@@ -204,7 +204,7 @@ def parse_size(text: str) -> int:
 
 
 def show_size(size: int) -> str:
-    """Formats bytes in the largest unit that divides them: ``512m``."""
+    """Formats a byte count in the largest unit that divides it evenly: ``512m``."""
     for unit in ("p", "t", "g", "m", "k"):
         if size and size % _SIZES[unit] == 0:
             return f"{size // _SIZES[unit]}{unit}"
@@ -212,7 +212,7 @@ def show_size(size: int) -> str:
 
 
 def parse_cpus(text: str) -> int:
-    """``opts.ParseCPUs``: ``1.5`` or ``1/2`` in billionths of a core."""
+    """Parses ``1.5`` or ``1/2`` into billionths of a core, like ``opts.ParseCPUs``."""
     numerator, divided, denominator = text.partition("/")
     ratio = None if divided else _fraction(text, needs_exponent=False)
     if ratio is None:
@@ -222,12 +222,12 @@ def parse_cpus(text: str) -> int:
         raise BadValue(f"failed to parse {text} as a rational number")
     nano = ratio * 10**9
     if abs(nano) >= 1 << 63:
-        raise BadValue("no machine has so many CPUs")
+        raise BadValue("too many CPUs")
     if nano.denominator != 1:
         raise BadValue("value is too precise")
     return int(nano)
 
 
 def show_cpus(nano: int) -> str:
-    """Formats NanoCPUs: ``0.25``."""
+    """Formats NanoCPUs as a number of cores, such as ``0.25``."""
     return f"{nano / 10**9:.9f}".rstrip("0").rstrip(".")

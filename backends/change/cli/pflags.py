@@ -19,22 +19,22 @@ _DASHES = re.compile(r"(?=-?[–—−‐‑‒―])[-–—−‐‑‒―]{1,3
 
 @dataclass(slots=True)
 class Parsed:
-    """Flags and arguments of a line."""
+    """A command line split into flag values and positional arguments."""
 
     values: dict[str, list[str]] = field(default_factory=dict)
     value_words: dict[str, list[Word]] = field(default_factory=dict)
-    """The words that hold each flag's values, in the order typed."""
+    """The command-line tokens that contain each flag's values, in the order typed."""
     arguments: list[Word] = field(default_factory=list)
     awaiting: Flag | None = None
-    """In an incomplete line, the trailing flag whose value comes next."""
+    """The last flag of an incomplete line, if its value has not been typed yet."""
     ended: bool = False
-    """True once no more flags may follow."""
+    """True if the flags have ended, as after ``--``, so that all further tokens are positional arguments."""
 
 
 def read_flags(words: Sequence[Word], table: FlagTable, *, interspersed: bool = True) -> Parsed | FlagError:
-    """Parses flags and validates each value; all other words are arguments.
+    """Splits command-line tokens into flags and positional arguments, and validates each flag's value.
 
-    Unless ``interspersed`` is set, the first argument ends the flags.
+    Unless ``interspersed`` is set, the first positional argument ends the flags.
     """
     try:
         return _FlagReader(words, table, interspersed).read()
@@ -98,7 +98,9 @@ class _FlagReader:
             letters = letters[1:] if flag.is_bool and value is None else ""
 
     def _take(self, flag: Flag, value: str | None, word: Word, description: str) -> None:
-        """Sets a flag to its inline value, or else to ``true`` or the next word."""
+        """Sets a flag to its inline value, as in ``--name=web``. Without an inline value, a bool flag becomes ``true``
+        and any other flag consumes the next token.
+        """
         if value is not None:
             self._set(flag, value, word.tail(value))
         elif flag.is_bool:
@@ -133,7 +135,7 @@ class _FlagReader:
 
 
 def _with_dashes(word: Word) -> Word:
-    """Restores the hyphens of a flag copied from a web page that turned them into a dash: ``—name``."""
+    """Restores the ``--`` of a flag that a web page converted to a typographic dash, as in ``—name``."""
     dashes = _DASHES.match(word.text)
     if dashes is None:
         return word

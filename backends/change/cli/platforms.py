@@ -1,4 +1,4 @@
-"""Parses platforms like the docker CLI: ``linux/arm64/v8``."""
+"""Parses ``--platform`` values, such as ``linux/arm64/v8``, like the docker CLI."""
 
 from __future__ import annotations
 
@@ -43,7 +43,9 @@ def platform_json(text: str) -> str:
 
 
 def canonical_platform(fields: Mapping[str, str]) -> str:
-    """Formats an API platform so that equivalent platforms get the same name."""
+    """Formats an Engine API platform object as ``os/architecture/variant``. Default variants are normalized, so that
+    equivalent platforms get the same name.
+    """
     architecture = fields.get("architecture", "")
     variant = fields.get("variant") or ("v7" if architecture == "arm" else "")
     implied = (architecture, variant) in (("amd64", "v1"), ("arm64", "v8"))
@@ -51,7 +53,7 @@ def canonical_platform(fields: Mapping[str, str]) -> str:
 
 
 def platform_name(text: str) -> str:
-    """Returns the canonical name of a flag's value, or the value itself if it is invalid."""
+    """Returns the canonical form of a ``--platform`` value, or the value unchanged if it is invalid."""
     try:
         return canonical_platform(json.loads(platform_json(text)))
     except BadCommand:

@@ -1,4 +1,4 @@
-"""Locates errors in a command line when they are detected after parsing."""
+"""Finds the command-line position of errors that are detected after parsing."""
 
 from __future__ import annotations
 
@@ -13,27 +13,31 @@ from backends.change.verbs import AnyVerb, verb_named
 
 
 def locate_in_line(errors: Iterable[FlagError], text: str) -> tuple[FlagError, ...]:
-    """Gives each error the position of its flag or argument in the line, unless it already has one."""
+    """Returns the errors, each with the offsets of its flag or argument in the command line ``text``. Errors that
+    already have a position are unchanged.
+    """
     words = line_words(text)
     return tuple(errors) if isinstance(words, FlagError) else _locate_all(errors, words)
 
 
 def locate_in_words(errors: Iterable[FlagError], words: Sequence[str]) -> tuple[FlagError, ...]:
-    """Like ``locate_in_line`` for words already split by a shell; positions refer to ``shlex.join(words)``."""
+    """Like ``locate_in_line``, for arguments already split by a shell; positions refer to ``shlex.join(words)``."""
     return _locate_all(errors, words_from_argv(words))
 
 
 def position_of(text: str, flag: str, message: str = "") -> tuple[int, int]:
-    """Returns the position of a flag, or of an argument by its upper-case name; (-1, -1) if it is absent.
+    """Returns the (start, end) offsets of a flag, or of an argument given by its upper-case name; (-1, -1) if absent.
 
-    If it occurs several times, picks the occurrence that the message mentions.
+    If there are several occurrences, picks the one that ``message`` mentions.
     """
     (error,) = locate_in_line((FlagError(message, flag),), text)
     return error.start, error.end
 
 
 def typed_command(words: tuple[Word, ...]) -> tuple[AnyVerb, tuple[Word, ...]] | None:
-    """Returns a line's verb and the words after it, or ``None`` if there is no verb."""
+    """Returns the docker subcommand of a command line, such as ``service create``, and the tokens after it; ``None`` if
+    there is no known subcommand.
+    """
     rest = docker_words(words)
     if isinstance(rest, FlagError) or len(rest) < 2:
         return None
@@ -63,7 +67,7 @@ def _mentions(message: str, text: str) -> bool:
 
 
 def _flag(name: str, parsed: Parsed) -> Sequence[Word]:
-    """Returns the words of a flag or of its ``-add`` variant in ``service update``."""
+    """Returns the tokens that hold the values of a flag, or of its ``-add`` variant in ``service update``."""
     return parsed.value_words.get(name) or parsed.value_words.get(f"{name}-add") or ()
 
 

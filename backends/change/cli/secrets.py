@@ -1,11 +1,19 @@
-"""Redacts secrets in docker flag values: ``backends.redaction`` plus what each flag declares."""
+"""Redacts secrets in docker flag values, using ``backends.redaction`` and each flag's declaration."""
 
 from __future__ import annotations
 
 from backends.change.cli.flags import Flag
 from backends.redaction import HIDDEN, is_secret_name, redacted_argument, redacted_body, redacted_text
 
-__all__ = ["HIDDEN", "is_secret_name", "is_whole", "lacks_secret", "redacted_body", "redacted_text", "without_secret"]
+__all__ = [
+    "HIDDEN",
+    "has_no_redactions",
+    "has_redacted_secret",
+    "is_secret_name",
+    "redacted_body",
+    "redacted_text",
+    "without_secret",
+]
 
 #: Flags whose values are never secret: names of cluster objects (``--constraint node.labels.key==a``), and the content
 #: of a config, which anyone with access to the swarm can read.
@@ -14,15 +22,16 @@ _NAMING = ("constraint", "placement-pref", "secret", "config", "text")
 _COMMANDS = ("entrypoint", "health-cmd")
 
 
-def is_whole(line: str) -> bool:
-    """Checks that a rendered line contains no ``***``, so that it can be run again."""
+def has_no_redactions(line: str) -> bool:
+    """Returns whether a command line contains no redacted value (``***``) and can therefore be run again."""
     return HIDDEN not in line
 
 
 def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
-    """Redacts the secrets in a flag's value, or in arguments if ``flag`` is ``None``.
+    """Redacts the secrets in a flag's value.
 
-    Arguments are interpreted as those of ``entrypoint``.
+    If ``flag`` is ``None``, ``value`` is a container's command line. ``entrypoint`` is then the program that it is
+    passed to, which determines the options that take a password.
     """
     if flag is None or flag.name == "args":
         program = f"{redacted_text(entrypoint)} " if entrypoint else ""
@@ -34,6 +43,6 @@ def without_secret(value: str, flag: Flag | None, entrypoint: str = "") -> str:
     return value if flag.name.removesuffix("-add").removesuffix("-rm") in _NAMING else redacted_argument(value)
 
 
-def lacks_secret(value: str, flag: Flag | None, entrypoint: str = "") -> bool:
-    """Checks whether a value has ``***`` in place of a secret."""
+def has_redacted_secret(value: str, flag: Flag | None, entrypoint: str = "") -> bool:
+    """Returns whether a flag's value has ``***`` in place of a secret, so that the user must enter the secret again."""
     return HIDDEN in value and without_secret(value.replace(HIDDEN, "x"), flag, entrypoint) == value

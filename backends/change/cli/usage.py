@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from backends.change.cli.environment import newer
+from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flags import Flag
 from backends.change.cli.positions import typed_command
 from backends.change.cli.words import words_from_argv
@@ -15,7 +15,9 @@ _COMMON = "1.41"
 
 
 def help_target(words: Sequence[str]) -> AnyVerb | None:
-    """Returns the verb if the line has ``--help`` in a position where flags are allowed."""
+    """Returns the docker subcommand whose help is requested with ``--help``, or ``None`` if the arguments do not
+    request help.
+    """
     command = typed_command(words_from_argv(words))
     if command is None:
         return None
@@ -29,7 +31,7 @@ def help_target(words: Sequence[str]) -> AnyVerb | None:
 
 
 def usage_lines(verb: AnyVerb) -> tuple[str, ...]:
-    """Returns the usage line, then each flag with its type, help, default and API version."""
+    """Returns the lines of a docker subcommand's ``--help`` text: the usage line, then one line per flag."""
     flags = sorted(verb.table.values(), key=lambda flag: flag.name)
     signatures = [_signature(flag) for flag in flags]
     width = max(map(len, signatures), default=0)
@@ -46,5 +48,5 @@ def _help(flag: Flag) -> str:
     facts = [f"one of {', '.join(flag.choices)}"] if flag.choices else []
     facts += [f"default {flag.default}"] if flag.default else []
     since = flag.real_since or flag.since
-    facts += [f"API {since}"] if newer(since, _COMMON) else []
+    facts += [f"API {since}"] if requires_newer_api(since, _COMMON) else []
     return f"{flag.help} ({'; '.join(facts)})" if facts else flag.help

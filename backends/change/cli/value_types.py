@@ -44,11 +44,11 @@ class ValueType:
     parse: Callable[[str], Any]
     show: Callable[[Any], str] = str
     hint: str = ""
-    """Advice for errors: ``such as 10s, 1m30s or 2h``."""
+    """Hint shown with parse errors: ``such as 10s, 1m30s or 2h``."""
 
 
 def read_record(text: str) -> list[str]:
-    """Reads the comma-separated fields of the first record, as Go's ``encoding/csv`` does. Raises ``BadValue``."""
+    """Parses the first CSV record into fields, like Go's ``encoding/csv``. Raises ``BadValue``."""
     text = text.replace("\r\n", "\n").lstrip("\n")
     if not text:
         raise BadValue("EOF")
@@ -71,14 +71,14 @@ def read_record(text: str) -> list[str]:
 
 
 def write_record(fields: Iterable[str]) -> str:
-    """Writes fields as a record that ``read_record`` reads back."""
+    """Formats fields as a comma-separated record; the inverse of ``read_record``."""
     return ",".join(
         '"' + field.replace('"', '""') + '"' if not field or set(field) & set('",\n\r') else field for field in fields
     )
 
 
 def cut(value: str, separator: str = "=") -> tuple[str, str]:
-    """The text before and after the first separator."""
+    """Returns the text before and after the first separator."""
     before, _, after = value.partition(separator)
     return before, after
 
@@ -93,7 +93,10 @@ def _label(value: str) -> str:
 
 
 def _matching(pattern: str, message: str) -> Callable[[str], str]:
-    """Returns a parser that accepts text starting with ``pattern``. ``{}`` in the message is replaced by the text."""
+    """Returns a parser that accepts text whose start matches the regular expression ``pattern``.
+
+    Other text raises ``BadValue`` with ``message``, in which ``{}`` is replaced by the text.
+    """
 
     def parse(value: str) -> str:
         if not re.match(pattern, value):
@@ -104,7 +107,9 @@ def _matching(pattern: str, message: str) -> Callable[[str], str]:
 
 
 def _ip(value: str) -> str:
-    """Formats an address like Go: IPv4-mapped addresses become IPv4, and zones are rejected."""
+    """Validates an IP address and normalizes it like Go: IPv4-mapped addresses become IPv4, and IPv6 zone IDs are
+    rejected.
+    """
     try:
         address = ipaddress.ip_address("%" if "%" in value else value.strip())
     except ValueError:
@@ -178,7 +183,7 @@ def _filter(value: str) -> tuple[str, str]:
 
 
 def _addresses(value: str) -> list[str]:
-    """pflag's ``IPNetSlice``: networks in CIDR form, host bits cleared."""
+    """Parses networks in CIDR notation and clears their host bits, like pflag's ``IPNetSlice``."""
     networks: list[str] = []
     for part in read_record(value) if value else ():
         try:
@@ -191,7 +196,9 @@ def _addresses(value: str) -> list[str]:
 
 
 def listen_address(value: str) -> str:
-    """``opts.ParseTCPAddr`` with the swarm's default ``0.0.0.0:2377``."""
+    """Parses a ``--listen-addr`` value into ``host:port``, like the docker CLI. Missing parts default to
+    ``0.0.0.0:2377``.
+    """
     if value in ("", "tcp://"):
         return "0.0.0.0:2377"
     address = value.removeprefix("tcp://")
@@ -206,7 +213,7 @@ def listen_address(value: str) -> str:
 
 
 def _ulimit(value: str) -> Spec:
-    """``NAME=SOFT[:HARD]``. Raises ``BadValue``."""
+    """Parses a ``--ulimit`` value, ``NAME=SOFT[:HARD]``. Raises ``BadValue``."""
     name, separator, limits = value.partition("=")
     if not separator:
         raise BadValue(f"invalid ulimit argument: {value}")
@@ -224,20 +231,20 @@ def _ulimit(value: str) -> Spec:
 
 
 def _show_ulimit(limit: Any) -> str:
-    """Formats ``NAME=SOFT:HARD``, with a single number if both are equal."""
+    """Formats a ulimit as ``NAME=SOFT:HARD``, or as ``NAME=LIMIT`` if both limits are equal."""
     soft, hard = limit.get("Soft", 0), limit.get("Hard", 0)
     return f"{limit.get('Name', '')}={soft}" + ("" if soft == hard else f":{hard}")
 
 
 STRING = ValueType("string", str)
 BOOL = ValueType("bool", numbers.parse_bool, lambda value: "true" if value else "false", "true or false")
-UINT = ValueType("uint", numbers.parse_uint, str, "a number from 0 on")
-UINT32 = ValueType("uint32", lambda value: numbers.parse_uint(value, 32), str, "a number from 0 on")
+UINT = ValueType("uint", numbers.parse_uint, str, "a number, 0 or greater")
+UINT32 = ValueType("uint32", lambda value: numbers.parse_uint(value, 32), str, "a number, 0 or greater")
 INT = ValueType("int", numbers.parse_int, str, "a whole number")
 FLOAT = ValueType("float", numbers.parse_float32, numbers.show_float, "a ratio between 0 and 1, such as 0.25")
 DURATION = ValueType("duration", numbers.parse_duration, numbers.show_duration, "such as 10s, 1m30s or 2h")
 NON_NEGATIVE_DURATION = ValueType(
-    "duration", numbers.parse_positive_duration, numbers.show_duration, "such as 10s, 1m30s or 2h"
+    "duration", numbers.parse_non_negative_duration, numbers.show_duration, "such as 10s, 1m30s or 2h"
 )
 CPUS = ValueType("decimal", numbers.parse_cpus, numbers.show_cpus, "such as 0.5 or 2")
 BYTES = ValueType("bytes", numbers.parse_size, numbers.show_size, "such as 64m or 1.5g")
@@ -270,7 +277,7 @@ CREDENTIAL = ValueType(
     "config://NAME, file://NAME or registry://NAME",
 )
 COMMAND = ValueType(
-    "command", command_words, lambda value: " ".join(map(_quote, value)), "a command with its quotes closed"
+    "command", command_words, lambda value: " ".join(map(_quote, value)), "a command with balanced quotes"
 )
 ULIMIT = ValueType("ulimit", _ulimit, _show_ulimit, "such as nofile=1024:2048")
 LINK = ValueType("list", _link, str, "CONTAINER or CONTAINER:ALIAS")
@@ -278,12 +285,12 @@ MAP = ValueType("map", cut, lambda value: f"{value[0]}={value[1]}", "KEY=VALUE")
 STRINGS = ValueType("strings", _strings, write_record, "values, separated by commas")
 FILTER = ValueType("filter", _filter, lambda value: f"{value[0]}={value[1]}", "until=24h or label=KEY")
 CIDRS = ValueType("ipNetSlice", _addresses, ",".join, "a network such as 10.30.0.0/16")
-LISTEN = ValueType("node-addr", listen_address, str, "ADDRESS or INTERFACE, with :PORT where it is not 2377")
+LISTEN = ValueType("node-addr", listen_address, str, "ADDRESS or INTERFACE, with :PORT if it is not 2377")
 FILE = ValueType("pem-file", str, str, "the path of a PEM file")
 
 
 def _quote(value: str) -> str:
-    """Quotes a word for ``command_words``."""
+    """Quotes a value, if necessary, so that ``command_words`` reads it as one argument."""
     if value and not set(value) & set(" \t\r\n'\"\\#"):
         return value
     return "'" + value.replace("'", "'\\''") + "'"

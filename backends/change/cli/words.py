@@ -76,16 +76,22 @@ _ESCAPED = dict(zip("abeEfnrtv\\'\"?", "\a\b\x1b\x1b\f\n\r\t\v\\'\"?", strict=Tr
 
 @dataclass(frozen=True, slots=True)
 class Word:
-    """A word without its quotes; ``start`` and ``end`` are offsets in the typed text, quotes included."""
+    """One token of a command line, as a shell would split it.
+
+    ``text`` has the quotes removed. ``start`` and ``end`` are offsets in the typed line, quotes included.
+    """
 
     text: str
     start: int
     end: int
     raw: str = ""
-    """As it was typed."""
+    """The token as typed, including quotes."""
 
     def tail(self, value: str) -> Word:
-        """Returns the trailing ``value`` as a separate word; it spans the whole word if quotes interrupt it."""
+        """Returns the end of this token as a token of its own, such as ``web`` from ``--name=web``.
+
+        If ``value`` was typed with quotes in its middle, the result gets the position of the whole token.
+        """
         for quotes in (0, 1):
             end = len(self.raw) - quotes
             if value and self.raw[:end].endswith(value):
@@ -93,7 +99,9 @@ class Word:
         return Word(value, self.start, self.end, self.raw)
 
     def within(self, part: str) -> tuple[int, int]:
-        """Returns the position of a substring, or of the whole word if that is ambiguous."""
+        """Returns the (start, end) offsets of the substring ``part`` in the command line, or those of the whole token
+        unless ``part`` occurs in it exactly once.
+        """
         if part and part != self.text and self.raw.count(part) == 1:
             at = self.start + self.raw.index(part)
             return at, at + len(part)
@@ -101,14 +109,16 @@ class Word:
 
 
 def line_words(text: str) -> tuple[Word, ...] | FlagError:
-    """Splits one command into words, without quotes, prompts and comments. Several commands are an error."""
+    """Splits one command into tokens, dropping quotes, comments and any pasted shell prompt. Returns an error if the
+    text has several commands.
+    """
     result = _read(text)
     if isinstance(result, FlagError):
         return result
     commands = result.commands
     if len(commands) > 1:
         return FlagError(
-            f"{len(commands)} commands were given, and only one fits here.",
+            f"{len(commands)} commands were given, but only one is allowed here.",
             start=commands[1][0].start,
             end=commands[-1][-1].end,
             instead="keep the first, and paste the others one by one",
@@ -117,7 +127,7 @@ def line_words(text: str) -> tuple[Word, ...] | FlagError:
 
 
 def first_command(text: str) -> tuple[Word, ...]:
-    """Splits the first command into words, as far as it can be parsed."""
+    """Splits the first command in ``text`` into tokens, stopping at the first syntax error."""
     splitter = _Splitter(text)
     with suppress(BadCommand):
         splitter.split()
@@ -125,13 +135,16 @@ def first_command(text: str) -> tuple[Word, ...]:
 
 
 def separate_commands(text: str) -> tuple[str, ...] | FlagError:
-    """Splits text into commands, without prompts and output. Line breaks are kept only inside quotes."""
+    """Splits a pasted script or terminal session into its commands, dropping shell prompts and command output.
+
+    Lines continued with a backslash are joined.
+    """
     result = _read(text)
     return result if isinstance(result, FlagError) else result.texts()
 
 
 def words_from_argv(words: Sequence[str]) -> tuple[Word, ...]:
-    """Wraps words already split by a shell; positions refer to ``shlex.join(words)``."""
+    """Converts arguments already split by a shell into ``Word`` objects, with offsets in ``shlex.join(words)``."""
     result: list[Word] = []
     offset = 0
     for word in words:
@@ -154,22 +167,22 @@ def _read(text: str) -> _Splitter | FlagError:
 
 
 class _Splitter:
-    """Splits a text into commands and words in one pass."""
+    """Splits typed or pasted text into commands, and each command into tokens, in one pass."""
 
     def __init__(self, text: str) -> None:
         self._text, self._at = text, 0
         self.commands: list[list[Word]] = []
         self.words: list[Word] = []
-        """Words of the command that is being read."""
+        """Tokens of the command currently being parsed."""
         self._parts: list[str] | None = None
         self._start = 0
         self._continuations: list[tuple[int, int]] = []
-        """Positions of line continuations."""
+        """The (start, end) offsets of each backslash line continuation."""
         self._prompted = False
-        """Whether a command had a prompt, in which case the lines below it are output."""
+        """Whether a command was preceded by a shell prompt, in which case the lines below it are output."""
 
     def split(self) -> None:
-        """Finds the commands. Raises ``BadCommand``."""
+        """Splits the text into commands. Raises ``BadCommand``."""
         text = self._text
         self._skip_preamble()
         while self._at < len(text):
@@ -203,7 +216,7 @@ class _Splitter:
         self._end_command()
 
     def texts(self) -> tuple[str, ...]:
-        """The commands as typed, continued lines joined."""
+        """Returns the commands as typed, with continuation lines joined."""
         return tuple(self._joined(words[0].start, words[-1].end) for words in self.commands)
 
     def _joined(self, start: int, end: int) -> str:
@@ -243,7 +256,9 @@ class _Splitter:
         self._at += len(part)
 
     def _special_space(self) -> None:
-        """Reads Unicode spaces: they also separate words, but are kept inside values."""
+        """Consumes Unicode spaces, such as non-breaking ones. They separate tokens, except inside the value of
+        ``NAME=VALUE``.
+        """
         run = _SPECIAL.match(self._text, self._at)
         assert run is not None
         typed = self._text[self._start : self._at] if self._parts is not None else ""
@@ -303,7 +318,7 @@ class _Splitter:
         self._at = at + 1
 
     def _escaped(self) -> None:
-        """``$'a\\nb'``: escapes as in C."""
+        """Parses an ANSI-C quoted string (``$'…'``)."""
         text, start = self._text, self._at
         match = re.compile(r"\$'((?:[^'\\]|\\.)*)'", re.DOTALL).match(text, start)
         if match is None:
@@ -312,11 +327,11 @@ class _Splitter:
         self._at = match.end()
 
     def _typographic(self, quote: str) -> None:
-        """Reads a word in typographic quotes, which a web page substituted for straight ones."""
+        """Parses a token in typographic quotes (“…”), which web pages substitute for straight quotes."""
         text, start = self._text, self._at
         end = min((at for at in (text.find(c, start + 1) for c in _TYPOGRAPHIC[quote]) if at >= 0), default=-1)
         if end < 0 or not (end + 1 == len(text) or text[end + 1].isspace()):
-            instead = "use ' or \", or put them around it to keep it"
+            instead = "use ' or \", or quote it as a literal"
             raise _error_at(f"{quote} is not a shell quote.", start, start + 1, instead)
         self._add(_with_breaks(text[start + 1 : end]))
         self._at = end + 1
@@ -334,15 +349,17 @@ class _Splitter:
                 try:
                     return value(), match.end()
                 except (OSError, KeyError):
-                    message = f"{match[0]} has no value: this folder or user does not exist any more."
-                    raise _error_at(message, self._at, match.end(), "write the value that you mean") from None
+                    message = f"{match[0]} has no value: the directory or user no longer exists."
+                    raise _error_at(message, self._at, match.end(), "enter the value itself") from None
         if match := _REPLACED.match(self._text, self._at):
-            instead = "write its value, or put it in single quotes to keep it"
+            instead = "enter its value, or put it in single quotes to keep it"
             raise _error_at(f"{match[0]} is not expanded here.", self._at, match.end(), instead)
         return None
 
     def _tilde(self) -> tuple[str, int] | None:
-        """Returns the home directory and the end offset of a ``~`` that starts a local path."""
+        """If the current position has a ``~`` that starts a local path, returns the home directory and the offset after
+        the ``~``.
+        """
         if not _TILDE.match(self._text, self._at):
             return None
         if self._parts is not None and not _BEFORE_PATH.fullmatch(self._text, self._start, self._at):
@@ -351,13 +368,13 @@ class _Splitter:
         return home, self._at + (2 if home.endswith("/") and self._text.startswith("~/", self._at) else 1)
 
     def _operator(self) -> None:
-        """Reads a separator between two docker commands. Raises ``BadCommand`` for other operators."""
+        """Consumes ``&&`` or ``;`` between two docker commands. Raises ``BadCommand`` for any other shell operator."""
         then = _THEN.match(self._text, self._at)
         if then is None or not (self.words or self._parts):
             run = re.compile(rf"[{re.escape(_OPERATORS)}]+").match(self._text, self._at)
             assert run is not None
             instead = "put it in quotes if it belongs to a value, or remove it and the rest"
-            raise _error_at(f"{run[0]} needs a shell, and there is none here.", self._at, run.end(), instead)
+            raise _error_at(f"{run[0]} is a shell operator and is not supported here.", self._at, run.end(), instead)
         self._end_command()
         self._at = then.end()
         self._skip_prompt()
@@ -369,7 +386,7 @@ class _Splitter:
         return match.start() if match else len(self._text)
 
     def _skip_preamble(self) -> None:
-        """Skips output that was copied from above the first command, and its prompt."""
+        """Skips any pasted output above the first command, and that command's prompt."""
         end = self._line_end()
         while end < len(self._text) and _OUTPUT.fullmatch(self._text, self._at, end):
             self._at = end + 1
@@ -388,11 +405,15 @@ class _Splitter:
             self.words = []
 
     def _repeats(self, line: str) -> bool:
-        """Checks whether a line repeats a name of the last command: docker prints each object that it removed."""
+        """Returns whether a pasted line is just an argument of the previous command, such as the name that ``docker
+        service rm`` prints.
+        """
         return line.strip() in (word.text for word in self.commands[-1][3:])
 
     def _next_line(self) -> None:
-        """Continues at the next line, which is another command or the output of the previous one."""
+        """Ends the current command at a line break and advances to the next command, skipping any pasted output in
+        between.
+        """
         self._end_command()
         text, in_output = self._text, self._prompted
         while self._at < len(text):
@@ -416,14 +437,14 @@ class _Splitter:
             foreign = named is not None and named.end() < len(line)
             output = in_output or named or _OUTPUT.fullmatch(line) or self._repeats(line)
             if foreign or not (output or line.startswith("#")):
-                instead = "end the line before it with a backslash, or paste it by itself"
-                raise _error_at("One command at a time: a second one begins here.", start, len(text.rstrip()), instead)
+                instead = "end the previous line with a backslash, or paste it by itself"
+                raise _error_at("One command at a time: a second one starts here.", start, len(text.rstrip()), instead)
             in_output = in_output or not line.startswith("#")
             self._at = end
 
 
 def _current_folder() -> str:
-    """Returns the working directory as the user's shell names it, without resolving symlinks."""
+    """Returns the working directory as the user's shell reports it, without resolving symlinks."""
     named = os.environ.get("PWD", "")
     with suppress(OSError):
         if os.path.isabs(named) and os.path.samefile(named, "."):
@@ -462,7 +483,7 @@ def _open_quote(start: int, end: int, quote: str) -> BadCommand:
 
 
 def _with_breaks(text: str) -> str:
-    """Converts CR, which terminals send for pasted line breaks, to the LF that a shell would receive."""
+    """Converts CR and CRLF to LF, because terminals send CR for pasted line breaks."""
     return text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text
 
 
@@ -477,8 +498,11 @@ def _unescaped(match: re.Match[str]) -> str:
 
 
 def command_words(text: str) -> list[str]:
-    """Splits a value that is a command itself (``--entrypoint``, ``--args``), as google/shlex does: a backslash in
-    double quotes escapes any character, ``#`` at the start of a word begins a comment. Raises ``BadValue``."""
+    """Splits a flag value that is itself a command line (``--entrypoint``, ``--args``) into arguments.
+
+    Follows google/shlex: a backslash in double quotes escapes any character, and ``#`` at the start of an argument
+    begins a comment. Raises ``BadValue``.
+    """
     words: list[str] = []
     parts: list[str] | None = None
     at = 0

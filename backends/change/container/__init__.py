@@ -1,1 +1,1 @@
-"""``docker container``, and its short forms such as ``docker stop``."""
+"""The ``docker container`` subcommands, and their short forms such as ``docker stop``."""

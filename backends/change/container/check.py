@@ -21,7 +21,9 @@ _MIN_MEMORY = 6 << 20
 
 
 def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "") -> Callable[..., Iterator[Diagnostic]]:
-    """Returns a check that rejects containers in any of ``invalid_states``."""
+    """Returns a preflight check that rejects unknown containers and those in any of ``invalid_states``. ``instead`` is
+    the fix to suggest.
+    """
 
     def check(request: ManyNamed, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
         yield from unknown(request.names, snapshot, Kind.CONTAINER)
@@ -33,14 +35,14 @@ def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "")
 
 
 def remove(request: ContainerRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """``docker rm``."""
+    """Rejects ``docker rm`` of a missing or running container, unless ``--force`` is given."""
     force = request.options.flag("force")
     # --force ignores a missing container, but not an ambiguous name.
     required = [name for name in request.names if not force or matching(snapshot, Kind.CONTAINER, name)]
     yield from unknown(required, snapshot, Kind.CONTAINER)
     for container in containers(request.names, snapshot):
         if container.state in RUNNING and not force:
-            yield error(f"{container.name} runs.", "CONTAINER", "stop it first, or add --force")
+            yield error(f"{container.name} is running.", "CONTAINER", "stop it first, or add --force")
 
 
 def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
@@ -51,7 +53,9 @@ def valid_name(name: str, field: str) -> Iterator[Diagnostic]:
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """``docker rename``."""
+    """Checks that the container exists and that its new name is valid and unused. Warns if the container is on an
+    overlay network.
+    """
     yield from unknown((request.name,), snapshot, Kind.CONTAINER)
     yield from valid_name(request.new_name, "NEW_NAME")
     container = find_container(snapshot, request.name)
@@ -60,10 +64,10 @@ def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) 
     )
     if overlays:
         message = f"Engines refuse to rename a container on an overlay network: {listing(overlays)}."
-        yield warning(message, "CONTAINER", "disconnect it before, and connect it again")
-    own = (one for one in snapshot.containers.values() if one.node_id in ("", snapshot.node_id))
-    if any(one.name == request.new_name.removeprefix("/") for one in own):
-        yield error(f"{request.new_name} is taken on this node.", "NEW_NAME", "another name")
+        yield warning(message, "CONTAINER", "disconnect it first, then reconnect it")
+    own = (other for other in snapshot.containers.values() if other.node_id in ("", snapshot.node_id))
+    if any(other.name == request.new_name.removeprefix("/") for other in own):
+        yield error(f"{request.new_name} is already in use on this node.", "NEW_NAME", "another name")
 
 
 def _is_overlay(network_id: str, snapshot: Snapshot) -> bool:
@@ -72,7 +76,7 @@ def _is_overlay(network_id: str, snapshot: Snapshot) -> bool:
 
 
 def update(request: ContainerUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """``docker update``."""
+    """Checks the container names, restart policy and memory limit of ``docker update``."""
     yield from unknown(request.names, snapshot, Kind.CONTAINER)
     options = request.options
     if not _POLICY.match(options.text("restart")):

@@ -6,7 +6,7 @@ import re
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import OptionSet
 from backends.change.container.requests import ContainerRemove, ContainerRename, ContainerUpdate
@@ -37,20 +37,22 @@ _UNUSED: Spec = {
 
 
 def path_of(name: str) -> str:
-    """Returns a container's API path; the engine reports names with a leading slash."""
+    """Returns a container's API path. ``name`` may have the leading slash that the engine adds."""
     return f"/containers/{name_segment('container', name.removeprefix('/'))}"
 
 
 def action_compiler(
     action: str, timeout: float | None = None
 ) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns a compile function that posts ``/containers/NAME/ACTION`` for each name."""
+    """Returns a function that compiles a command such as ``docker stop`` into one ``POST /containers/NAME/ACTION`` per
+    container.
+    """
 
     async def compile(request: ManyNamed, recorder: Recorder, env: CommandEnvironment) -> None:
         flag_values = {flag: str(values[-1]) for flag, values in request.options.parsed(request.flags).items()}
         if {"timeout", "time"} <= flag_values.keys():
             raise refuse("conflicting options: cannot specify both --timeout and --time", "time", "leave it out")
-        if "signal" in flag_values and newer(request.flags["signal"].real_since, recorder.api_version):
+        if "signal" in flag_values and requires_newer_api(request.flags["signal"].real_since, recorder.api_version):
             del flag_values["signal"]
         grace = flag_values.get("timeout", flag_values.get("time", ""))
         params = {name: flag_values.get(name, "") for name in ("signal", "checkpoint", "checkpoint-dir")} | {"t": grace}
@@ -70,7 +72,7 @@ stop, restart, wait = (
 
 
 async def remove(request: ContainerRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker rm``."""
+    """Records the API calls for ``docker rm``."""
     flags = {"force": "force", "link": "link", "volumes": "v"}
     params = {short: "1" for name, short in flags.items() if request.options.flag(name)}
     for name in request.names:
@@ -78,12 +80,12 @@ async def remove(request: ContainerRemove, recorder: Recorder, env: CommandEnvir
 
 
 async def rename(request: ContainerRename, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker rename``."""
+    """Records the API call for ``docker rename``."""
     recorder.write("POST", f"{path_of(request.name)}/rename{query(name=request.new_name)}")
 
 
 async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker update``; reads the current limits for the plan and for undo."""
+    """Records the API calls for ``docker update``, and the current limits for the plan and for undo."""
     if not request.options.items:
         raise refuse("you must provide one or more flags when using this command", "", "such as --memory 512m")
     body = limits(request.options)
@@ -98,7 +100,7 @@ async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvir
 
 
 def limits(options: OptionSet) -> Spec:
-    """The body of ``POST /containers/ID/update``."""
+    """Returns the body of ``POST /containers/ID/update``."""
     flag_values: dict[str, Any] = {name: values[-1] for name, values in options.parsed(ContainerUpdate.flags).items()}
     body = {field: flag_values.get(name, "" if field.startswith("Cpuset") else 0) for name, field in LIMITS.items()}
     policy, colon, count = str(flag_values.get("restart", "")).partition(":")
@@ -114,7 +116,7 @@ def _pids(flag_values: dict[str, Any]) -> Spec:
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether a request whose response was lost took effect."""
+    """Checks whether an API call on a container took effect, after its response was lost."""
     path, _, tail = step.path.partition("?")
     container, _, action = path.removeprefix("/containers/").partition("/")
     try:

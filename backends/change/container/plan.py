@@ -1,4 +1,4 @@
-"""Plans and undo commands for ``docker container``."""
+"""Describes what each ``docker container`` command will do, and builds the command that undoes it."""
 
 from __future__ import annotations
 
@@ -30,36 +30,39 @@ from backends.model import RUNNING, Container, Snapshot
 from backends.state.wording import listing, plural, short_image
 
 #: What happens to tasks that stop.
-REPLACED = "the swarm starts another one in its place"
+REPLACED = "the swarm starts a replacement"
 _TERMINATING_SIGNALS = frozenset({f"SIG{name}" for name in ("KILL", "TERM", "INT", "QUIT", "9", "15", "2", "3")})
 
 
 def containers(names: Sequence[str], snapshot: Snapshot) -> list[Container]:
-    """Returns the named containers that are in the snapshot."""
     return [found for name in names if (found := find_container(snapshot, name)) is not None]
 
 
 def title(verb: str, names: Sequence[str], snapshot: Snapshot) -> str:
-    """``Stop web on worker-1``."""
+    """Returns a plan title such as ``Stop web on worker-1``."""
     return f"{verb} {listing(names)}{on_node(snapshot)}"
 
 
 def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -> Iterator[str]:
-    """Yields a line per service that says what happens to its tasks among ``targets``."""
-    for service in sorted({one.service_name for one in targets if one.service_name}):
-        names = [one.name for one in targets if one.service_name == service]
+    """Yields one note per service that has tasks in ``targets``, describing the effect on those tasks."""
+    for service in sorted({container.service_name for container in targets if container.service_name}):
+        names = [container.name for container in targets if container.service_name == service]
         verb = "is a task" if len(names) == 1 else "are tasks"
         owner = find_service(snapshot, service)
         final = effect == REPLACED and owner is not None and not will_restart(owner)
-        yield f"{listing(names)} {verb} of {service}: {'its restart policy starts no other' if final else effect}."
+        yield (
+            f"{listing(names)} {verb} of {service}: {'its restart policy starts no replacement' if final else effect}."
+        )
 
 
 def action_planner(
     verb: str, effect: str, task_effect: str = "", needs_running: bool | None = None
 ) -> Callable[[ManyNamed, Snapshot, Compiled | None], PlanSummary]:
-    """Returns a plan function for a command that does the same thing to each container.
+    """Returns a function that builds the plan for a command such as ``docker stop``, which does the same to each
+    container.
 
-    Containers whose state does not match ``needs_running`` are reported as unchanged.
+    ``effect`` describes what happens to a container, and ``task_effect`` what happens to one that belongs to a swarm
+    task. Containers whose state does not match ``needs_running`` are reported as unchanged.
     """
 
     def plan(request: ManyNamed, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -78,8 +81,7 @@ def action_planner(
         idle = [one.name for one in targets if needs_running is not None and (one.state in RUNNING) != needs_running]
         if idle:
             lines.append(
-                f"{listing(idle)} {'runs already' if needs_running is False else 'does not run'}: "
-                "nothing changes there."
+                f"{listing(idle)} {'is already running' if needs_running is False else 'is not running'}: no change."
             )
         return PlanSummary(
             title(verb, request.names, snapshot),
@@ -98,35 +100,39 @@ def _terminates(request: ContainerKill) -> bool:
 
 
 def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker kill``: only terminating signals are treated as a stop."""
+    """Describes what ``docker kill`` will do. Only SIGKILL, SIGTERM, SIGINT and SIGQUIT are assumed to stop the
+    container.
+    """
     signal = _signal(request)
     if _terminates(request):
-        effect = "is ended at once, without time to finish its work"
+        effect = "is terminated immediately, without time to finish its work"
         return action_planner("Kill", effect, REPLACED)(request, snapshot, compiled)
-    effect = f"gets {signal}, and does with it what its program wants"
+    effect = f"receives {signal}; the effect depends on the process"
     return action_planner(f"Send {signal} to", effect)(request, snapshot, compiled)
 
 
 def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker rm``."""
+    """Describes what ``docker rm`` will do, including which data is lost."""
     if compiled is not None and compiled.effects and all(effect.missing for effect in compiled.effects):
         return PlanSummary(title("Remove container", request.names, snapshot), ("Removes nothing.",))
     targets = containers(request.names, snapshot)
-    running = [one.name for one in targets if one.state in RUNNING]
+    running = [container.name for container in targets if container.state in RUNNING]
     lines = [*_task_notes(targets, REPLACED, snapshot)]
     if running:
         lines.insert(0, f"{listing(running)} {'is' if len(running) == 1 else 'are'} killed first.")
     deleted = {volume.name for volume in lost_volumes(compiled.effects if compiled is not None else ())}
     unchecked = compiled is None and request.options.flag("volumes")
-    kept = "named volumes" if deleted or unchecked else "volumes"
-    lines.append(f"What was written inside is lost, but for {kept} and mounted folders.")
-    names = sorted({m.name for one in targets for m in one.mounts if m.type == "volume" and m.name} - deleted)
+    surviving = "named volumes" if deleted or unchecked else "volumes"
+    lines.append(f"Data written inside is lost, except in {surviving} and bind mounts.")
+    names = sorted(
+        {m.name for container in targets for m in container.mounts if m.type == "volume" and m.name} - deleted
+    )
     remaining = [f"volume {listing(names)}"] if names and not unchecked else []
     if not snapshot.in_swarm and (
-        networks := sorted({a.network for one in targets if one.project for a in one.networks})
+        networks := sorted({a.network for container in targets if container.project for a in container.networks})
     ):
         remaining.append(f"network {listing(networks)}")
-    facts = (("stays", ", ".join(remaining)),) if remaining else ()
+    facts = (("keeps", ", ".join(remaining)),) if remaining else ()
     # Once its container is removed, no task reuses an anonymous volume.
     orphaned = [
         m.destination for c in targets if c.service_id for m in c.mounts if m.name in names and is_generated(m.name)
@@ -136,32 +142,34 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker rename``."""
+    """Describes what ``docker rename`` will do."""
     container = find_container(snapshot, request.name)
-    lines = (f"{request.name} is called {request.new_name} from now on, on its networks too; nothing restarts.",)
+    lines = (f"{request.name} is renamed to {request.new_name}, on its networks too; nothing restarts.",)
     service = container.service_name if container is not None else ""
-    notes = (f"It is a task of {service}: the next one has a name of the swarm again.",) if service else ()
+    notes = (f"It is a task of {service}: the next task gets a generated name again.",) if service else ()
     return PlanSummary(f"Rename {request.name} to {request.new_name}", lines, cautions=notes)
 
 
 def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker update``."""
+    """Describes what ``docker update`` will do, with the old and new value of each limit."""
     names = request.names
     lines = [
-        f"{what}: {before} → {after}."
+        f"{label}: {before} → {after}."
         for target in (compiled.targets if compiled is not None else ())
         for name in request.options
-        for what in (name if len(names) == 1 else f"{target.name} {name}",)
+        for label in (name if len(names) == 1 else f"{target.name} {name}",)
         for before, after in ((_current_value(target.before, name) or "none", request.options.text(name)),)
         if before != after
     ]
-    notes = [*_task_notes(containers(names, snapshot), "the next one has the limits of the service again", snapshot)]
-    lines.append(f"{listing(names)} {'has' if len(names) == 1 else 'have'} them at once; nothing restarts.")
+    notes = [*_task_notes(containers(names, snapshot), "the next task gets the service's limits again", snapshot)]
+    lines.append(f"The limits apply to {listing(names)} immediately; nothing restarts.")
     return PlanSummary(title("Update limits of", names, snapshot), tuple(lines), cautions=tuple(notes))
 
 
 def _current_value(before: object, name: str) -> str:
-    """Returns a flag's current value as it would be typed; empty if it is unset."""
+    """Returns a container's current value for the ``docker update`` flag ``name``, formatted as on the command line;
+    empty if unset. ``before`` is the container's ``HostConfig``.
+    """
     if name == "restart":
         policy = as_object(nested(as_object(before), "RestartPolicy"))
         count = policy.get("MaximumRetryCount")
@@ -173,30 +181,32 @@ def _current_value(before: object, name: str) -> str:
 
 
 def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Restores the previous limits."""
+    """Returns the ``docker update`` command that restores the previous limits, or a note on why there is none."""
     if len(request.names) != 1 or not compiled.targets:
         return Undo(note="only for one container at a time")
     previous = {name: _current_value(compiled.targets[0].before, name) for name in request.options}
     if not all(previous.values()):
-        return Undo(note=f"none: docker cannot take away {listing([n for n, v in previous.items() if not v])} again")
+        return Undo(note=f"none: docker cannot unset {listing([n for n, v in previous.items() if not v])}")
     options = OptionSet.of(ContainerUpdate.flags, {name: (value,) for name, value in previous.items()})
     return Undo(ContainerUpdate(names=request.names, options=options))
 
 
 def undo_by(opposite: type[ManyNamed], note: str = "") -> Callable[[ManyNamed, Compiled, Snapshot], Undo]:
-    """Returns an undo function that runs the opposite command."""
+    """Returns an undo function that runs the ``opposite`` command on the same containers, such as ``start`` after
+    ``stop``.
+    """
     return lambda request, *_: Undo(opposite(names=request.names), note)
 
 
 def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Starts the containers that the signal terminated."""
+    """Returns ``docker start`` as the undo if the signal terminates the containers; other signals cannot be undone."""
     if _terminates(request):
         return Undo(ContainerStart(names=request.names))
-    return Undo(note="none: the program has had it")
+    return Undo(note="none: the signal was delivered")
 
 
 def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Restores the old name."""
+    """Returns the ``docker rename`` command that restores the old name."""
     container = find_container(snapshot, request.name)
     return Undo(
         ContainerRename(name=request.new_name, new_name=container.name if container is not None else request.name)
@@ -204,7 +214,9 @@ def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot
 
 
 def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
-    """Returns this node's stopped containers that match the filters."""
+    """Returns the containers that ``docker container prune`` would remove: the node's stopped containers that match the
+    filters.
+    """
     stopped = (
         c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id) and c.state not in RUNNING
     )
@@ -212,7 +224,7 @@ def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
 
 
 def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker container prune``."""
+    """Describes what ``docker container prune`` will remove."""
     targets = pruned(request, snapshot)
     lines = [
         f"Removes {container.name} ({short_image(container.image)}), {container.status.lower() or container.state}."
@@ -220,12 +232,7 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
     ]
     reason = "stopped container matches the filter" if "filter" in request.options else "container is stopped"
     task_count = sum(bool(one.service_id) for one in targets)
-    notes = (
-        (
-            f"{plural(task_count, 'container')} of past tasks {'is' if task_count == 1 else 'are'} among them: "
-            "their logs go."
-        ),
-    )
+    notes = (f"Includes {plural(task_count, 'container')} of past tasks: their logs are deleted.",)
     return PlanSummary(
         f"Remove {plural(len(targets), 'stopped container')}{on_node(snapshot)}",
         tuple(lines) or (f"Nothing to remove: no {reason}.",),

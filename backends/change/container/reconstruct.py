@@ -56,10 +56,11 @@ def as_run(
     info: Spec | None = None,
     mac_address: bool = False,
 ) -> ContainerRun:
-    """Returns a request for a container like this one, with the same volumes.
+    """Returns the ``docker run`` request that recreates an inspected container, reusing its volumes.
 
     Omits values inherited from ``image`` (the image's ``Config``) and the defaults in the engine's ``info``. Keeps the
-    IP addresses on the networks in ``addressed`` and, with ``mac_address``, the MAC address it was created with.
+    IP addresses on the networks in ``addressed``. If ``mac_address`` is set, also keeps the MAC address that the
+    container was created with.
     """
     full_config, host = as_object(inspected.get("Config") or {}), as_object(inspected.get("HostConfig") or {})
     config = {key: value for key, value in full_config.items() if value != image.get(key)}
@@ -122,7 +123,9 @@ def as_run(
 def unreproduced_fields(
     inspected: Spec, request: ContainerRun, skipped_networks: Collection[str] = ()
 ) -> tuple[str, ...]:
-    """Returns the container's fields that ``request``, built by ``as_run``, does not reproduce."""
+    """Returns the settings of an inspected container that are lost in ``request``, the ``docker run`` command that
+    ``as_run`` built for it.
+    """
     try:
         body = new_container(request, CommandEnvironment(environ={}))
     except BadCommand as refused:
@@ -141,7 +144,9 @@ def unreproduced_fields(
 
 
 def _unreproduced_endpoints(inspected: Spec, body: Spec, skipped: Collection[str]) -> Iterator[str]:
-    """Yields the network addresses and priorities that are missing from the create request ``body``."""
+    """Yields descriptions of the container's static IP addresses, MAC addresses and gateway priorities that are missing
+    from the create request ``body``.
+    """
     if nested(inspected, "Config", "Labels", TASK_LABEL):
         return  # Swarm assigns all addresses of a task
     written = nested(body, "NetworkingConfig", "EndpointsConfig") or {}
@@ -165,7 +170,7 @@ def _unreproduced_endpoints(inspected: Spec, body: Spec, skipped: Collection[str
 
 
 def _default_cgroupns(info: Spec, host: Spec) -> str:
-    """Returns the mode that an engine gives a container without ``--cgroupns``."""
+    """Returns the engine's default cgroup namespace mode, used when ``--cgroupns`` is not given."""
     if host.get("Privileged") and info.get("CgroupVersion") != "2":
         return "host"
     return "private" if "name=cgroupns" in (info.get("SecurityOptions") or ()) else "host"
@@ -176,7 +181,9 @@ def _count(value: Any) -> int:
 
 
 def _format_values(flag: Flag, value: Any) -> list[str]:
-    """Formats an API field as values of its flag."""
+    """Converts a field of ``docker inspect`` into the values to pass to ``flag``; empty if the field is unset or has
+    the default.
+    """
     zero_counts = value == 0 and flag.name in ("stop-timeout", "memory-swappiness")
     if (not value and not zero_counts) or value in _DEFAULTS.get(flag.name, ()):
         return []
@@ -193,7 +200,7 @@ def _port(port: str, binding: Spec) -> str:
 
 
 def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
-    """Yields the ``--mount`` mounts, and anonymous volumes by name."""
+    """Yields the mounts given with ``--mount``, plus anonymous volumes, which are referenced by name."""
     volumes = {mount.get("Destination"): mount for mount in inspected.get("Mounts") or () if mount.get("Name")}
     for bind in host.get("Binds") or ():
         volumes.pop([*bind.split(":"), ""][1], None)
@@ -205,7 +212,9 @@ def _mounts(inspected: Spec, host: Spec) -> Iterator[Spec]:
 
 
 def _networks(inspected: Spec, mode: str, skipped: Collection[str], addressed: Collection[str]) -> Iterator[str]:
-    """Yields the networks, starting with the one that the container was created on."""
+    """Yields a ``--network`` value for each of the container's networks, starting with the network that it was created
+    on.
+    """
     if mode in ("host", "none") or mode.startswith("container:"):
         yield mode
         return

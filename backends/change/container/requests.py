@@ -29,7 +29,7 @@ _STOPPING = FlagTable(
 
 
 class ContainerStart(ManyNamed):
-    """``docker start CONTAINER…``. It always starts in the background: there is no terminal to attach."""
+    """``docker start CONTAINER…``. The containers always start in the background; ``--attach`` is ignored."""
 
     flags = FlagTable(
         (

@@ -1,4 +1,4 @@
-"""Checks ``docker run`` and ``docker create`` for what the engine would reject, or accept but never start."""
+"""Checks ``docker run`` and ``docker create`` for settings that the engine rejects or that prevent a start."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from backends.state.relations import relations
 
 
 def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks the name, networks and ports on the snapshot's node."""
+    """Checks a new container's name, networks, ports and other flags against the node that will run it."""
     options = request.options
     name = options.text("name")
-    own = [one for one in snapshot.containers.values() if one.node_id in ("", snapshot.node_id)]
+    own = [container for container in snapshot.containers.values() if container.node_id in ("", snapshot.node_id)]
     yield from valid_name(name, "name") if name else ()
-    if name and any(one.name == name for one in own):
-        yield error(f"There is a container {name} on this node already.", "name", "another name")
+    if name and any(container.name == name for container in own):
+        yield error(f"A container named {name} already exists on this node.", "name", "another name")
     policy = options.text("restart").partition(":")[0]
     if policy not in ("", "no", "always", "unless-stopped", "on-failure"):
         yield error(f"invalid restart policy: unknown policy '{policy}'", "restart", request.flags["restart"].type.hint)
@@ -42,8 +42,8 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
     taken = taken_ports(snapshot)
     for port, protocol in requested_ports(request):
         if (port, protocol) in taken:
-            where = snapshot.node_name(snapshot.node_id) if snapshot.nodes else "this node"
-            yield error(f"Port {port} of {where} is taken by {taken[port, protocol]}.", "publish", "another port")
+            node_name = snapshot.node_name(snapshot.node_id) if snapshot.nodes else "this node"
+            yield error(f"Port {port} on {node_name} is in use by {taken[port, protocol]}.", "publish", "another port")
 
 
 def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnostic]:
@@ -57,7 +57,7 @@ def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnost
             attachable = (n.name for n in networks if accepts_containers(n))
             yield error(f"network {name} not found", "network", did_you_mean(name, attachable))
         elif network is not None and network.is_swarm and not network.attachable:
-            message = f"{name} takes tasks of services only: it was made without --attachable."
+            message = f"{name} accepts only service tasks: it was created without --attachable."
             yield error(message, "network", "another network")
 
 
@@ -67,7 +67,7 @@ def accepts_containers(network: Network) -> bool:
 
 
 def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
-    """Returns (host port, protocol) for each port published at a fixed number."""
+    """Returns (host port, protocol) for each published port that specifies a host port."""
     ports = []
     for text in request.options.values("publish"):
         try:
@@ -79,7 +79,9 @@ def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
 
 
 def taken_ports(snapshot: Snapshot, node_id: str = "") -> dict[tuple[int, str], str]:
-    """Maps the ports in use on a node (default: the snapshot's node) to their users."""
+    """Maps each (port, protocol) in use on a node to the name of the service or container that uses it. The default
+    node is the one that the snapshot was taken from.
+    """
     node_id = node_id or snapshot.node_id
     return {
         (held.port, held.protocol): held.name

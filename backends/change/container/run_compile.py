@@ -12,7 +12,7 @@ from urllib.parse import parse_qs
 
 from backends.api import Json
 from backends.change.cli.check_values import capability
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.image_reference import name_and_tag, reference_error
 from backends.change.cli.value_types import cut
@@ -28,7 +28,7 @@ from backends.errors import BackendError, NotFound
 from backends.quoting import command_line
 
 CREATED = "{id}"
-"""Placeholder for the new container's ID in later calls."""
+"""Placeholder for the new container's ID in the API calls that follow its creation."""
 #: Networks that every engine has.
 PREDEFINED = ("default", "bridge", "host", "none")
 _API_SOCKET = "/var/run/docker.sock"
@@ -125,7 +125,7 @@ def _put(body: Spec, path: Sequence[str], value: Any) -> None:
 
 
 def _fill_process(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnvironment) -> None:
-    """Environment, labels, entry point and health check."""
+    """Sets the environment, labels, entrypoint and health check in the body of a container create request."""
     files = [line for path in flag_values.get("env-file", ()) for line in _lines(path, "env-file", env, env.environ)]
     typed = {text.partition("=")[0]: text for text in resolve_env(flag_values.get("env", ()), env.environ)}
     body["Env"] = [*files, *typed.values()] or None
@@ -145,7 +145,7 @@ def _lines(path: str, flag: str, env: CommandEnvironment, environ: Any) -> list[
 
 
 def _fill_storage(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnvironment) -> None:
-    """Volumes, mounts and devices."""
+    """Sets the volumes, mounts and devices in the body of a container create request."""
     volumes = dict.fromkeys(flag_values.get("volume", ()))
     body["Volumes"] = {text: {} for source, text in volumes if not source}
     host["Binds"] = [
@@ -180,7 +180,7 @@ def _fill_ports(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnv
 
 
 def _fill_security(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnvironment) -> None:
-    """Capabilities, limits and security options."""
+    """Sets the capabilities, ulimits and security options in the body of a container create request."""
     for flag, key in (("cap-add", "CapAdd"), ("cap-drop", "CapDrop")):
         host[key] = sorted({capability(name) for name in flag_values.get(flag, ())}) or None
     if "ulimit" in flag_values:
@@ -195,7 +195,9 @@ def _fill_security(body: Spec, host: Spec, flag_values: FlagValues, env: Command
 
 
 def _security_option(text: str, env: CommandEnvironment) -> str:
-    """Returns the option, with a seccomp profile's path replaced by the file's content."""
+    """Returns a ``--security-opt`` value as the API expects it: a seccomp profile's path is replaced by the file's
+    content.
+    """
     key, separator, value = text.partition("=" if "=" in text else ":")
     if key == "no-new-privileges":
         return text
@@ -215,15 +217,17 @@ def _security_option(text: str, env: CommandEnvironment) -> str:
 
 
 def is_user_defined(network: str) -> bool:
-    """Checks that a network is neither predefined nor another container's."""
+    """Returns whether a network is user-defined, that is, neither predefined nor ``container:NAME``."""
     return network not in PREDEFINED and not network.startswith("container:")
 
 
 def _fill_networks(body: Spec, host: Spec, flag_values: FlagValues, env: CommandEnvironment) -> None:
-    """Adds an endpoint per network. ``--ip``, ``--network-alias`` and similar flags apply to the first."""
-    networks = [dict(one) for one in flag_values.get("network", ())]
+    """Adds an endpoint for each ``--network`` to the body of a container create request. ``--ip``, ``--network-alias``
+    and similar flags apply to the first network.
+    """
+    networks = [dict(network) for network in flag_values.get("network", ())]
     first, *others = networks or [{"Target": "default"}]
-    for flag, key, what in (
+    for flag, key, label in (
         ("network-alias", "Aliases", "alias"),
         ("ip", "IPv4Address", "IPv4 address"),
         ("ip6", "IPv6Address", "IPv6 address"),
@@ -235,23 +239,23 @@ def _fill_networks(body: Spec, host: Spec, flag_values: FlagValues, env: Command
         if not value:
             continue
         if first.get(key):
-            message = f"conflicting options: cannot specify both --{flag} and per-network {what}"
+            message = f"conflicting options: cannot specify both --{flag} and per-network {label}"
             raise refuse(message, flag, "one or the other")
         first[key] = value
     if is_user_defined(first["Target"]):
         assign(first, "Links", list(flag_values.get("link", ())))
-    names = [str(one["Target"]) for one in (first, *others)]
+    names = [str(network["Target"]) for network in (first, *others)]
     for number, attachment in enumerate((first, *others)):
         if not names[number].strip():
             raise refuse("no name set for network", "network", "the name of a network")
         if names[number] in names[:number]:
-            raise refuse(f'network "{names[number]}" is specified multiple times', "network", "each once")
+            raise refuse(f'network "{names[number]}" is specified multiple times', "network", "list each network once")
         if attachment.get("Aliases") and not is_user_defined(names[number]):
             message = "network-scoped aliases are only supported for user-defined networks"
-            raise refuse(message, "network-alias", "add --network with a network that you made")
+            raise refuse(message, "network-alias", "add --network with a user-defined network")
     if len({is_user_defined(name) for name in names}) > 1:
         message = "conflicting options: cannot attach both user-defined and non-user-defined network-modes"
-        raise refuse(message, "network", "leave host, none and bridge out")
+        raise refuse(message, "network", "omit host, none and bridge")
     host["NetworkMode"] = names[0]
     # A single network without settings needs no endpoint.
     bare = len(networks) == 1 and not any(value for key, value in first.items() if key != "Target")
@@ -269,9 +273,10 @@ def _endpoint(attachment: Spec) -> Spec:
 
 
 async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker create``: first pulls the image if the node does not have it (the CLI finds that out by trying).
+    """Records the API calls for ``docker create``.
 
-    If the engine accepts only one network at creation, the others are connected afterwards.
+    If the node lacks the image, it is pulled first (the docker CLI pulls only after creation fails). Before API 1.44, a
+    container can be created with only one network, so the others are connected afterwards.
     """
     options = request.options
     pull, platform = options.text("pull", "missing"), options.text("platform").lower()
@@ -292,7 +297,7 @@ async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvir
     name = options.text("name")
     path = f"/containers/create{query(**platform_query, **({'name': name} if name else {}))}"
     endpoints = body["NetworkingConfig"]["EndpointsConfig"]
-    others = list(endpoints)[1:] if newer(_SEVERAL_NETWORKS, recorder.api_version) else []
+    others = list(endpoints)[1:] if requires_newer_api(_SEVERAL_NETWORKS, recorder.api_version) else []
     later = {network: endpoints.pop(network) for network in others}
     recorder.write("POST", path, body, id_placeholder=CREATED, id_file=_id_file(options.text("cidfile"), env))
     for network, endpoint in later.items():
@@ -310,12 +315,14 @@ def _id_file(typed_path: str, env: CommandEnvironment) -> str:
         raise refuse(message, "cidfile", "a file that does not exist yet")
     folder = os.path.dirname(path)
     if not (os.path.isdir(folder) and os.access(folder, os.W_OK | os.X_OK)):
-        raise refuse(f"failed to create the container ID file: cannot write to {folder}", "cidfile", "another folder")
+        raise refuse(
+            f"failed to create the container ID file: cannot write to {folder}", "cidfile", "another directory"
+        )
     return path
 
 
 async def run(request: ContainerRun, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker run -d``."""
+    """Records the API calls for ``docker run -d``: create, then start."""
     await create(request, recorder, env)
     recorder.write("POST", f"/containers/{CREATED}/start")
 
@@ -330,7 +337,9 @@ async def _has_image(image: str, platform: str, recorder: Recorder) -> bool:
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether a write whose response was lost took effect."""
+    """Checks whether an API call of ``docker run`` (pull, create, connect or start) took effect, after its response was
+    lost.
+    """
     path, _, tail = step.path.partition("?")
     if path.endswith("/start"):
         return await compile.verify_write(step, engine)
@@ -351,11 +360,17 @@ async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
 
 
 async def describe_leftovers(responses: Sequence[Json], engine: Lookup) -> str:
-    """Returns a note that the container exists although it failed to start."""
+    """After a failed ``docker run``, returns a note that the container was created and how to remove it; empty if it
+    does not exist.
+    """
     id = next((str(id) for response in responses if (id := nested(response, "Id"))), "")
     try:
         inspected = as_object(await engine.call("GET", f"/containers/{segment(id)}/json")) if id else {}
     except BackendError:
         return ""
     name = str(inspected.get("Name", "")).removeprefix("/")
-    return f"The container {name} was created and stays: {command_line('docker rm', name)} removes it." if name else ""
+    return (
+        f"The container {name} was created and still exists: {command_line('docker rm', name)} removes it."
+        if name
+        else ""
+    )

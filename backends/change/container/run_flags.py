@@ -1,7 +1,7 @@
-"""The flags of ``docker run`` and ``docker create``, in the order of forms and rendered lines.
+"""The flags of ``docker run`` and ``docker create``, in the order used by forms and rendered commands.
 
 Names, help, types and API versions are those of docker/cli 29 (``cli/command/container/opts.go``). ``docker run``
-always detaches here, so it ignores the flags about the CLI's terminal.
+always detaches here, so flags that concern the CLI's terminal are ignored.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Plans and undo for ``docker run`` and ``docker create``."""
+"""Describes what ``docker run`` and ``docker create`` will do, and builds the command that undoes them."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from backends.state.wording import listing
 
 
 def run(request: ContainerRun, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker run``."""
+    """Describes what ``docker run`` will do."""
     options = request.options
     lines = ["It runs in the background."]
     if options.flag("tty") or options.flag("interactive"):
-        lines = ["It runs in the background: x on its row opens a shell in it."]
-    where = request.node or (snapshot.node_name(snapshot.node_id) if snapshot.node_id in snapshot.nodes else "")
-    if where:
-        lines.append(f"The swarm does not look after it: if {where} goes down, it is not started elsewhere.")
+        lines = ["It runs in the background; press x on its row for a shell."]
+    node_name = request.node or (snapshot.node_name(snapshot.node_id) if snapshot.node_id in snapshot.nodes else "")
+    if node_name:
+        lines.append(f"The swarm does not manage it: if {node_name} goes down, it is not rescheduled.")
     return _summary("Run", request, snapshot, compiled, lines)
 
 
 def create(request: ContainerCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    """``docker create``."""
-    return _summary("Create container", request, snapshot, compiled, ["It does not run before docker start."])
+    """Describes what ``docker create`` will do."""
+    return _summary("Create container", request, snapshot, compiled, ["It does not run until you use docker start."])
 
 
 def _summary(
@@ -42,9 +42,11 @@ def _summary(
 
 
 def undo(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Removes the container and its anonymous volumes."""
+    """Returns the ``docker rm`` command that removes the new container and its anonymous volumes; only a hint if the
+    container has no ``--name``.
+    """
     name = request.options.text("name")
     if not name:
-        return Undo(note="docker rm --force with the name that it gets")
+        return Undo(note="docker rm --force with its generated name")
     options = OptionSet.of(ContainerRemove.flags, {"force": ("true",), "volumes": ("true",)})
     return Undo(ContainerRemove(names=(name,), options=options))

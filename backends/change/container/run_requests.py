@@ -1,4 +1,4 @@
-"""``docker run`` and ``docker create``: image, command and flags."""
+"""The parsed forms of ``docker run`` and ``docker create``: image, command and flags."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class ContainerCreate(FromImage):
 
 
 class ContainerRun(ContainerCreate):
-    """``docker run IMAGE [COMMAND…]``. It always runs in the background: there is no terminal to attach."""
+    """``docker run IMAGE [COMMAND…]``. The container always runs in the background, as with ``--detach``."""
 
     flags = RUN
 

@@ -25,7 +25,7 @@ _MODE = re.compile(r"(?!.*(.).*\1)[rwm]+\Z")
 
 
 def parse_volume(value: str) -> tuple[str, str]:
-    """Returns (source, full value); no source means an anonymous volume at that path."""
+    """Parses a ``--volume`` value into (source, full value). The source is empty for an anonymous volume."""
     parts = [value] if len(value) < 3 else value.split(":")
     if not value:
         raise BadValue("invalid empty volume spec")
@@ -36,7 +36,7 @@ def parse_volume(value: str) -> tuple[str, str]:
 
 
 def parse_bindings(value: str) -> list[tuple[str, Spec]]:
-    """Returns container ports (``80/tcp``), each with a host address and port."""
+    """Parses a ``--publish`` value into (container port such as ``80/tcp``, host address and port) pairs."""
     if "=" in value:
         fields = {"protocol": "tcp", "published": "", "target": ""}
         for field in value.split(","):
@@ -63,7 +63,9 @@ def _exposed(value: str) -> list[str]:
 
 
 def _device(value: str) -> str | Spec:
-    """Parses a host device mapping; a CDI name is returned as a string."""
+    """Parses a ``--device`` value into the API's device mapping. A Container Device Interface (CDI) name, such as
+    ``nvidia.com/gpu=all``, is returned unchanged.
+    """
     if _CDI_DEVICE.match(value):
         return value
     source, *rest = value.split(":")
@@ -115,7 +117,7 @@ def _gpus(value: str) -> Spec:
 
 
 def _device_limit(key: str, read: Callable[[str], int], value: str) -> Spec:
-    """``/dev/sda:100`` as a path and a number."""
+    """Parses a value such as ``/dev/sda:100`` into a path and a number."""
     path, _, text = value.partition(":")
     if not path or ":" not in value:
         raise BadValue(f"bad format: {value}")
@@ -183,14 +185,14 @@ def _stream(value: str) -> str:
 
 
 def _mac(value: str) -> str:
-    """Normalizes a MAC address as the CLI does."""
+    """Validates a MAC address and normalizes it to lower case with colons, as the docker CLI does."""
     return _matching(_MAC, "{} is not a valid mac address")(value).lower().replace("-", ":")
 
 
 STREAM = ValueType("list", _stream, str, "stdin, stdout or stderr")
 SWAPPINESS = ValueType("int", _swappiness, str, "0 to 100")
 UINT16 = ValueType("uint16", partial(numbers.parse_uint, bits=16), str, "a number from 0 to 65535")
-VOLUME = ValueType("list", parse_volume, lambda value: str(value[1]), "NAME:/PATH, /FOLDER:/PATH:ro or /PATH")
+VOLUME = ValueType("list", parse_volume, lambda value: str(value[1]), "NAME:/PATH, /DIR:/PATH:ro or /PATH")
 PORT = ValueType("port", parse_bindings, str, "8080:80, 127.0.0.1:8080:80 or 53:53/udp")
 EXPOSE = ValueType("list", _exposed, str, "80, 53/udp or 8000-8010")
 DEVICE = ValueType("list", _device, str, "/dev/ttyUSB0 or /dev/sda:/dev/xvda:rwm")

@@ -1,4 +1,4 @@
-"""``docker run`` and ``docker create``."""
+"""Registers ``docker run`` and ``docker create`` with their check, compile, plan and undo functions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _BOTH: Mapping[str, Any] = MappingProxyType(
         "needs": frozenset({Kind.CONTAINER}),
         "probe": run_compile.verify_write,
         "stays": run_compile.describe_leftovers,
-        "alone": True,
+        "needs_target_node_only": True,
         "interspersed": False,
     }
 )

@@ -1,4 +1,4 @@
-"""The verbs of ``docker container``."""
+"""Registers each ``docker container`` subcommand with its check, compile, plan and undo functions."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def _node(request: Request, snapshot: Snapshot) -> str | None:
 
 
 def _in(*states: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
-    """Returns a completion filter for containers in these states."""
+    """Returns a predicate that limits the completion of container names to containers in one of ``states``."""
 
     def matches(name: str, arguments: tuple[str, ...], snapshot: Snapshot) -> bool:
         container = find_container(snapshot, name)
@@ -56,9 +56,9 @@ async def _exit_codes(
     }
 
 
-#: Settings shared by the verbs that act on containers of one node.
+#: Settings shared by the subcommands that act on containers of one node.
 _COMMON: Mapping[str, Any] = MappingProxyType(
-    {"sources": (Source.CONTAINER,), "node": _node, "alone": True, "probe": compile.verify_write}
+    {"sources": (Source.CONTAINER,), "node": _node, "needs_target_node_only": True, "probe": compile.verify_write}
 )
 _PAUSED = frozenset({"paused"})
 _STOPPED = frozenset({"created", "exited", "dead", "removing"})
@@ -68,10 +68,10 @@ VERBS = (
         ContainerStart,
         "container start",
         compile.action_compiler("start"),
-        plan.action_planner("Start", "starts again, with the data it has", needs_running=False),
+        plan.action_planner("Start", "starts again and keeps its data", needs_running=False),
         _NAMES,
         suits=_in("created", "exited", "dead"),
-        check=check.state_check(_PAUSED, "docker unpause lets it go on"),
+        check=check.state_check(_PAUSED, "docker unpause resumes it"),
         undo=plan.undo_by(ContainerStop),
         done="started",
         **_COMMON,
@@ -92,7 +92,7 @@ VERBS = (
         ContainerRestart,
         "container restart",
         compile.restart,
-        plan.action_planner("Restart", "stops and starts again, with the data it has", plan.REPLACED),
+        plan.action_planner("Restart", "stops, starts again and keeps its data", plan.REPLACED),
         _NAMES,
         check=check.state_check(),
         undo=lambda *_: Undo(note="nothing to undo: it runs as before"),
@@ -106,16 +106,16 @@ VERBS = (
         plan.kill,
         _NAMES,
         suits=_in("running", "paused"),
-        check=check.state_check(_STOPPED, "only a running container takes signals"),
+        check=check.state_check(_STOPPED, "only a running container can receive signals"),
         undo=plan.undo_kill,
-        done=lambda request, _: f"got {request.options.text('signal') or 'SIGKILL'}",
+        done=lambda request, _: f"received {request.options.text('signal') or 'SIGKILL'}",
         **_COMMON,
     ),
     Verb(
         ContainerPause,
         "container pause",
         compile.action_compiler("pause"),
-        plan.action_planner("Pause", "stands still: its processes do nothing, connections wait"),
+        plan.action_planner("Pause", "is frozen: its processes are suspended and connections hang"),
         _NAMES,
         suits=_in("running"),
         check=check.state_check(_PAUSED | _STOPPED, "only a running container can be paused"),
@@ -127,19 +127,19 @@ VERBS = (
         ContainerUnpause,
         "container unpause",
         compile.action_compiler("unpause"),
-        plan.action_planner("Unpause", "goes on where it was paused"),
+        plan.action_planner("Unpause", "resumes where it was paused"),
         _NAMES,
         suits=_in("paused"),
-        check=check.state_check(_STOPPED | {"running"}, "only a paused one can go on"),
+        check=check.state_check(_STOPPED | {"running"}, "only a paused container can be unpaused"),
         undo=plan.undo_by(ContainerPause),
-        done="goes on",
+        done="unpaused",
         **_COMMON,
     ),
     Verb(
         ContainerWait,
         "container wait",
         compile.wait,
-        plan.action_planner("Wait for", "is waited for until it stops; nothing is done to it"),
+        plan.action_planner("Wait for", "is watched until it stops; nothing is changed"),
         _NAMES,
         suits=_in("running", "paused", "restarting"),
         check=check.state_check(),
@@ -166,7 +166,7 @@ VERBS = (
         "CONTAINER NEW_NAME",
         check=check.rename,
         undo=plan.undo_rename,
-        done=lambda request, _: f"is called {request.new_name} now",
+        done=lambda request, _: f"renamed to {request.new_name}",
         **{**_COMMON, "sources": (Source.CONTAINER, Source.NONE)},
     ),
     Verb(
@@ -177,7 +177,7 @@ VERBS = (
         _NAMES,
         check=check.update,
         undo=plan.undo_update,
-        done="has its new limits",
+        done="updated",
         **_COMMON,
     ),
     Verb(
@@ -190,7 +190,7 @@ VERBS = (
         check=check_filters,
         complete=complete,
         steps=delete_each("containers", lambda *now: (one.id for one in plan.pruned(*now))),
-        alone=True,
+        needs_target_node_only=True,
         done="pruned",
         since="1.25",
     ),

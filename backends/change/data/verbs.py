@@ -1,4 +1,4 @@
-"""``docker secret`` and ``docker config``."""
+"""The ``create`` and ``rm`` subcommands of ``docker secret`` and ``docker config``."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from backends.quoting import command_line
 from backends.state.relations import relations
 from backends.state.wording import listing
 
-#: The swarm's size limits in KiB (exclusive), by noun.
+#: The swarm's size limits in KiB (exclusive), by object type.
 LIMITS = MappingProxyType({"config": 1000, "secret": 500})
 
 
@@ -37,7 +37,7 @@ def _flags(what: str) -> tuple[Flag, ...]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataCreate(Request):
-    """Creates a secret or a config."""
+    """Base class for requests that create a secret or a config."""
 
     noun: ClassVar[str] = ""
     """``secret`` or ``config``."""
@@ -45,7 +45,7 @@ class DataCreate(Request):
     subject = "name"
     name: str
     file: str = ""
-    """Path of the content; ``-`` is standard input, empty means none (a secret with a driver)."""
+    """Path of the file with the content: ``-`` for standard input, or empty for a secret that uses a driver."""
     content: bytes = field(default=b"", repr=False)
     """Text typed in the UI, used in place of standard input."""
 
@@ -70,7 +70,7 @@ class SecretCreate(DataCreate):
             raise refuse("secret file is required", "FILE", expected)
         if driver and any(file):
             message = "When using secret driver secret data must be empty"
-            raise refuse(message, "FILE", "leave one of them out")
+            raise refuse(message, "FILE", "omit one of them")
         return super().read(arguments, options)
 
 
@@ -82,7 +82,7 @@ class ConfigCreate(DataCreate):
 
 
 class DataRemove(ManyNamed):
-    """Removes secrets or configs."""
+    """Base class for requests that remove secrets or configs."""
 
     noun: ClassVar[str] = ""
     """``secret`` or ``config``."""
@@ -109,13 +109,13 @@ def content_of(request: DataCreate, env: CommandEnvironment) -> bytes:
     limit = LIMITS[request.noun]
     if len(content) >= limit * 1024:
         size = f"{len(content) / 1024:,.0f} KiB"
-        raise refuse(f"{source} has {size}, and a {request.noun} holds less than {limit:,} KiB", "FILE", "less of it")
+        raise refuse(f"{source} is {size}, but a {request.noun} must be under {limit:,} KiB", "FILE", "smaller content")
     return content
 
 
 async def _create(request: DataCreate, recorder: Recorder, env: CommandEnvironment) -> None:
     if not request.name:
-        raise refuse("A name is needed.", request.noun.upper(), "such as app_key")
+        raise refuse("A name is required.", request.noun.upper(), "such as app_key")
     body: Spec = {"Name": request.name, "Labels": mapping(request.options.values("label"))}
     if request.file:
         assign(body, "Data", base64.b64encode(content_of(request, env)).decode())
@@ -150,7 +150,7 @@ def _check_removable(request: DataRemove, snapshot: Snapshot, context: CheckCont
             yield error(
                 used,
                 flag,
-                f"{command_line('docker service update', f'--{kind}-rm', item.name)} takes it off a service",
+                f"{command_line('docker service update', f'--{kind}-rm', item.name)} removes it from a service",
             )
 
 
@@ -188,7 +188,7 @@ def _verbs(create: type[DataCreate], remove: type[DataRemove], file: str, since:
             f"{noun.upper()} [{noun.upper()}...]",
             (Source(noun),),
             check=_check_removable,
-            undo=lambda *_: Undo(note="none: its content is gone"),
+            undo=lambda *_: Undo(note="none: its content is deleted"),
             done="removed",
             since=since,
         ),

@@ -1,6 +1,4 @@
-"""Rotation of configs and secrets, which are immutable: the next version's name, and the service updates that
-use it.
-"""
+"""Rotates configs and secrets, which are immutable: picks the next version's name and builds the service updates."""
 
 from __future__ import annotations
 
@@ -32,14 +30,20 @@ def next_name(name: str, taken: Container[str]) -> str:
 
 
 def references(spec: Spec, noun: str, name: str) -> list[dict[str, Any]]:
-    """The references of a service's spec to a config or secret, each with its path, owner and mode."""
+    """Returns the entries of a service spec that mount the named config or secret as a file, each with its path, owner
+    and mode.
+
+    ``noun`` is ``config`` or ``secret``.
+    """
     part = CONFIGS if noun == "config" else SECRETS
     entries = nested(spec, *CONTAINER, f"{noun.capitalize()}s") or ()
-    return [one for one in entries if one.get(part.name) == name and one.get("File") is not None]
+    return [entry for entry in entries if entry.get(part.name) == name and entry.get("File") is not None]
 
 
 def rotation_update(service: str, old_references: list[dict[str, Any]], noun: str, old: str, new: str) -> ServiceUpdate:
-    """Returns the service update that replaces every reference to the old version with the new one."""
+    """Returns the ``service update`` request that replaces the config or secret ``old`` with ``new``, keeping each
+    mount's path, owner and mode.
+    """
     part = CONFIGS if noun == "config" else SECRETS
     added = [part.show({**reference, part.name: new}) for reference in old_references]
     return ServiceUpdate(name=service, options=OptionSet.of(UPDATE, {f"{noun}-rm": [old], f"{noun}-add": added}))

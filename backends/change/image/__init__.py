@@ -1,1 +1,1 @@
-"""Images of one engine: ``docker image`` and its short forms."""
+"""The ``docker image`` subcommands, and their short forms such as ``docker pull``."""

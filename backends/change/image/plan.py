@@ -1,4 +1,6 @@
-"""Plans for ``docker image``: what uses an image, how much space is freed, and how to undo."""
+"""Describes what each ``docker image`` command will do (what uses the image, how much space is freed) and how to undo
+it.
+"""
 
 from __future__ import annotations
 
@@ -37,36 +39,43 @@ from backends.state.wording import listing, plural, size
 
 
 def on_node(snapshot: Snapshot) -> str:
-    """Returns `` on worker-1`` if there are several nodes."""
+    """Returns a suffix for plan titles that names the target node, such as `` on worker-1``; empty unless the swarm has
+    several nodes.
+    """
     return f" on {snapshot.node_name(snapshot.node_id)}" if len(snapshot.nodes) > 1 else ""
 
 
 def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     name, existing = with_tag(request.name), find_image(snapshot, request.name)
     present = existing is not None and "@" not in request.name
-    line = f"{request.node or snapshot.node_name(snapshot.node_id) or 'The engine'} asks {registry_of(name)} for it."
+    line = f"{request.node or snapshot.node_name(snapshot.node_id) or 'The engine'} pulls it from {registry_of(name)}."
     if present:
-        line = "It is there. If the tag stands for another image by now, that one takes its name; running ones go on."
+        line = (
+            "Already present. If the tag now points to another image, that image takes the name; "
+            "running containers are not affected."
+        )
     return PlanSummary(f"Pull {name}{on_node(snapshot)}", (line,))
 
 
 def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Undo:
     if request.options.flag("all-tags") or find_image(snapshot, request.name) is not None:
-        return Undo(note="none: it was there before, maybe with other content")
+        return Undo(note="none: the tag already existed, possibly with other content")
     # The pull may merely tag an image that was pulled by digest, and removing the last tag removes the image.
     pinned = (image for image in own_images(snapshot) if all("@" in name for name in image.tags))
     if any(repository(digest) == repository(with_tag(request.name)) for image in pinned for digest in image.digests):
-        return Undo(note="none: the image may have been there before, by its digest")
+        return Undo(note="none: the image may already have existed, by digest")
     return Undo(ImageRemove(names=(with_tag(request.name),)))
 
 
 def tag(request: ImageTag, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     target = with_tag(request.target)
     before, source = find_image(snapshot, target), find_image(snapshot, request.source)
-    lines = [f"{request.source} is also called {target}."]
+    lines = [f"{request.source} is also tagged {target}."]
     if before is not None and source is not None and before.image_id != source.image_id:
-        rest = [one for one in before.tags if one != target]
-        lines.append(f"Another image loses that name, and {f'stays as {listing(rest)}' if rest else 'has none then'}.")
+        rest = [name for name in before.tags if name != target]
+        lines.append(
+            f"Another image loses that tag and {f'remains as {listing(rest)}' if rest else 'becomes untagged'}."
+        )
     return PlanSummary(f"Tag {request.source} as {target}{on_node(snapshot)}", tuple(lines))
 
 
@@ -81,7 +90,10 @@ def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
 
 
 def _variants(request: ImageRemove, snapshot: Snapshot) -> str:
-    """Returns the platforms to remove selectively. The classic store has one per image and removes the whole image."""
+    """Returns the ``--platform`` values of ``docker rmi`` as a list for display.
+
+    Empty for the classic image store, which has one platform per image and always removes the whole image.
+    """
     return listing(request.platforms) if uses_containerd(snapshot) else ""
 
 
@@ -91,7 +103,7 @@ def _removal(request: ImageRemove, snapshot: Snapshot) -> ImageRemoval:
 
 
 def _losing_names(removal: ImageRemoval, snapshot: Snapshot) -> list[Image]:
-    """Returns the images that lose a name but are not deleted."""
+    """Returns the images that lose a name in ``removal`` but are not deleted."""
     return [
         image
         for image in own_images(snapshot)
@@ -110,8 +122,8 @@ def _freed(deleted: Sequence[Image], snapshot: Snapshot) -> str:
             inherited = next((images[id].size for id in image.ancestors if id in images), 0)
             total += image.size - inherited if inherited <= image.size else image.size
     if not total:
-        return "Frees next to no space: other images or containers keep the layers."
-    return f"Frees at most {size(total)}: layers that other images share stay."
+        return "Frees almost no space: other images or containers still use the layers."
+    return f"Frees at most {size(total)}: layers shared with other images are kept."
 
 
 def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -123,16 +135,16 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
     for image in _losing_names(removal, snapshot):
         lost = listing([name for name in image.tags if name in removal.untagged]) or image.name
         if reason := removal.kept.get(image.image_id):
-            lines.append(f"Only the name {lost} goes, and no space is freed: the image {reason}.")
+            lines.append(f"Only the reference {lost} is removed, and no space is freed: the image {reason}.")
         else:
             rest = [name for name in image.tags if name not in removal.untagged] or image.digests
-            lines.append(f"The image stays as {listing(rest)}: only the name {lost} goes.")
+            lines.append(f"The image remains as {listing(rest)}: only the reference {lost} is removed.")
     listed = [image for image in removal.deleted if image.id in snapshot.images]
     specs = service_images(snapshot)
     for image in listed:
         lines.append(f"Removes {image.name}: {reason_to_keep(image, specs) or 'no service uses it'}.")
         if len(image.tags) > 1:
-            lines.append(f"{command_line('docker rmi', image.tags[-1])} would take that name alone.")
+            lines.append(f"{command_line('docker rmi', image.tags[-1])} would remove only that tag.")
         if not can_be_pulled(image, snapshot):
             lines.append(_no_registry(image))
     if intermediate := len(removal.deleted) - len(listed):
@@ -148,7 +160,7 @@ def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> P
         return PlanSummary(title, ())
     variants, platforms = _variants(request, snapshot), set(map(platform_name, request.platforms))
     lines = (
-        f"Removes the content for {variants}, also from other images that share it. The names stay.",
+        f"Removes the content for {variants}, also from other images that share it. The names are kept.",
         "Containers of that platform cannot be created until it is pulled or built again.",
     )
     notes, specs = list[str](), service_images(snapshot)
@@ -163,7 +175,7 @@ def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> P
 
 
 def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
-    """Maps each argument to the image on this node that it names."""
+    """Maps each image name or ID given to ``docker rmi`` to the matching image on the target node."""
     store, images = ImageStore(snapshot), {image.image_id: image for image in own_images(snapshot)}
     return {name: images[id] for name in request.names if (id := store.resolve(name)[0]) in images}
 
@@ -171,7 +183,10 @@ def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:
 async def read_platforms(
     request: ImageRemove, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImageRemove, Snapshot]:
-    """``Verb.complete`` for ``rmi --platform``: listings do not show which platforms of an image are present."""
+    """Adds the available platforms of the images named in ``docker rmi --platform`` to the snapshot.
+
+    Image listings omit platforms, so each image is inspected. The request is returned unchanged.
+    """
     images = dict(snapshot.images)
     for image in _named_images(request, snapshot).values() if _variants(request, snapshot) else ():
         details = await lookup.call("GET", f"/images/{image.image_id}/json?manifests=1")
@@ -183,8 +198,8 @@ async def read_platforms(
 
 def _no_registry(image: Image) -> str:
     if image.digests:
-        return "This engine does not tell whether it was pulled or built here, so it may be in no registry."
-    return f"It {'was built or loaded here' if image.tags else 'has no name any more'}, so it may be in no registry."
+        return "This engine does not report whether it was pulled or built here, so it may not be in any registry."
+    return f"It {'was built or loaded here' if image.tags else 'is untagged'}, so it may not be in any registry."
 
 
 def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -198,15 +213,15 @@ def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) ->
     if not deleted:
         if len(removal.untagged) == len(untagged) == 1 and "@" not in removal.untagged[0]:
             return Undo(ImageTag(source=untagged[0].image_id, target=removal.untagged[0]))
-        return Undo(note="none in one command: docker tag gives a name back")
+        return Undo(note="no single command: docker tag restores a tag")
     if untagged or len(deleted) > 1:
         return Undo(note="none: each has to be pulled or built again")
     source = pull_reference(deleted[0], snapshot)
     if not source:
         return Undo(note="none: it has to be built or loaded again, unless a registry has it")
     others = [name for name in deleted[0].tags if name != source]
-    without = f", without the name {listing(others)}" if others else ""
-    return Undo(ImagePull(name=source), f"as the registry has it then{without}")
+    without = f", without the tag {listing(others)}" if others else ""
+    return Undo(ImagePull(name=source), f"pulls the registry's current version{without}")
 
 
 def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -215,7 +230,7 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
     if variants and not force:
         yield error("The content would be removed from all images that have this variant.", "platform", "add --force")
     elif not variants and len(request.platforms) > 1:
-        yield error("multiple platforms are not supported by the classic image store", "platform", "give one")
+        yield error("multiple platforms are not supported by the classic image store", "platform", "specify one")
     if variants:
         # The engine would remove the platforms before the missing one, and then fail.
         for text, image in _named_images(request, snapshot).items():
@@ -243,24 +258,24 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
     lines += [f"Keeps {image.name}: {reason}." for image, reason in pruning.kept]
     services_unknown = removed and snapshot.in_swarm and Kind.SERVICE not in snapshot.listed
     notes = (
-        ("Services cannot be read here, so an image that a rollback needs may be among them.",)
-        if services_unknown
-        else ()
+        ("Services cannot be read here, so an image that a rollback needs may be removed.",) if services_unknown else ()
     )
     title = f"Remove {plural(len(removed), 'unused image')}{on_node(snapshot)}"
     return PlanSummary(title, tuple(lines), cautions=notes)
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    what = (
+    scope = (
         "all build cache that no build uses"
         if request.options.flag("all")
         else "build cache that no build or image uses"
     )
     applied = [f"{name}={values[0]}" for name, values in request.filters.items() if name not in ("label", "label!")]
-    lines = [f"Removes {what}{f', if it matches {listing(applied, 10)}' if applied else ''}. The next build is slow."]
+    lines = [f"Removes {scope}{f', if it matches {listing(applied, 10)}' if applied else ''}. The next build is slow."]
     if keep := request.options.text("keep-storage"):
-        lines.append(f"It stops when the cache is down to {keep}.")
+        lines.append(f"Stops when the cache is down to {keep}.")
     ignored = {"label", "label!"} & request.filters.keys()
-    notes = ("Build cache has no labels: the engine ignores label filters, so they keep nothing.",) if ignored else ()
+    notes = (
+        ("Build cache has no labels: the engine ignores label filters, so they protect nothing.",) if ignored else ()
+    )
     return PlanSummary(f"Remove unused build cache{on_node(snapshot)}", tuple(lines), cautions=notes)

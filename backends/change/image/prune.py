@@ -20,25 +20,27 @@ from backends.model import Image, Snapshot
 from backends.state.wording import listing
 
 ServiceImages = Mapping[str, Sequence[tuple[str, bool]]]
-"""Maps each tag, digest and short ID of a service's image to (service name, whether it is the previous spec)."""
+"""Maps an image's tag, digest or short ID to the services that use the image, as (service name, is previous) pairs. The
+second item is true if the image is in the service's ``PreviousSpec``, which a rollback restores.
+"""
 
 _ID = re.compile(r"(?:sha256:)?([0-9a-f]{12,64})")
 
 
 @dataclass(frozen=True, slots=True)
 class ImagePruning:
-    """What a prune does on one node."""
+    """The effect of an image prune on one node."""
 
     removed: tuple[Image, ...]
-    """Children before their parents, otherwise largest first."""
+    """The images to remove: children before their parents, otherwise largest first."""
     references: tuple[str, ...]
-    """The references to delete, in order."""
+    """The tags, digests and image IDs to delete, in order."""
     kept: tuple[tuple[Image, str], ...]
     """Unused images that the flags select but that must be kept, each with the reason."""
 
 
 def service_images(snapshot: Snapshot) -> ServiceImages:
-    """Indexes the images of all current and previous service specs."""
+    """Maps each image reference to the services that use it, in their current or previous spec."""
     index: dict[str, list[tuple[str, bool]]] = {}
     for service in snapshot.services.values():
         for reference, previous in ((service.image, False), (service.previous_image, True)):
@@ -48,9 +50,10 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
 
 def _keys(reference: str) -> set[str]:
-    """Returns a reference's tag and digest.
+    """Returns the keys under which an image reference is indexed in ``ServiceImages``: its ``name:tag`` and its short
+    digest.
 
-    A digest is independent of the repository, and is the ID in the containerd store.
+    The digest omits the repository; in the containerd image store it is also the image ID.
     """
     name, _, digest = with_tag(reference).partition("@")
     hexadecimal = _ID.fullmatch(digest or reference)
@@ -58,17 +61,20 @@ def _keys(reference: str) -> set[str]:
 
 
 def reason_to_keep(image: Image, specs: ServiceImages) -> str:
-    """Returns why an image must be kept although no container uses it; empty if it can be removed."""
+    """Returns why a prune must keep an image that no container uses: a service or its rollback needs it. Empty if the
+    image can be removed.
+    """
     keys = {key for reference in (image.image_id, *image.tags, *image.digests) for key in _keys(reference)}
     users = sorted({user for key in keys for user in specs.get(key, ())})
     if current := [name for name, previous in users if not previous]:
-        return f"{listing(current)} {'runs' if len(current) == 1 else 'run'} from it elsewhere, or will"
-    return f"a rollback of {listing([name for name, _ in users])} goes back to it" if users else ""
+        return f"{listing(current)} {'uses' if len(current) == 1 else 'use'} or will use it on other nodes"
+    return f"a rollback of {listing([name for name, _ in users])} needs it" if users else ""
 
 
 def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
-    """Plans a prune. An image is either removed or keeps all its names, whereas the engine also untags images that it
-    keeps.
+    """Determines which images ``docker image prune`` removes and which it keeps.
+
+    Kept images retain all their tags, unlike in the engine's own prune.
     """
     store = ImageStore(snapshot, prune_parents=_prunes_parents(request, snapshot))
     specs, mounted = service_images(snapshot), _mounted(snapshot, store)
@@ -77,7 +83,7 @@ def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
         id = image.image_id
         if id in mounted or any(container_users(image, snapshot)):
             continue
-        children = store.has_children(id)
+        children = store.describe_children(id)
         if reason := reason_to_keep(image, specs) or (children and f"it {children}"):
             kept.append((image, reason))
             continue
@@ -90,7 +96,7 @@ def image_pruning(request: ImagePrune, snapshot: Snapshot) -> ImagePruning:
 
 
 def selected(request: ImagePrune, snapshot: Snapshot) -> list[Image]:
-    """The images that the flags select, whether or not they are in use."""
+    """Returns the images that match the flags and filters of ``docker image prune``, whether or not they are in use."""
     images = filter(pruning.matcher(request, snapshot), own_images(snapshot))
     every, containerd = request.options.flag("all"), uses_containerd(snapshot)
     if not containerd:
@@ -111,12 +117,16 @@ def _mounted(snapshot: Snapshot, store: ImageStore) -> set[str]:
 
 
 def _prunes_parents(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """The containerd store applies the filters to untagged parents too, and those are not listed."""
+    """Returns whether the plan may assume that untagged parent images are pruned too.
+
+    False for a filtered prune on the containerd image store. There, each parent must match the filters itself, and that
+    cannot be checked because the engine does not list parent images.
+    """
     return not (request.filters and uses_containerd(snapshot))
 
 
 def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
-    """Returns one ``DELETE`` per name, or one for the ID of an untagged image."""
+    """Returns one ``DELETE`` call per image reference; an untagged image is deleted by ID."""
     tail = "" if _prunes_parents(request, snapshot) else query(noprune="1")
     return tuple(
         ApiCall("DELETE", f"/images/{image_segments(reference)}{tail}", missing_ok=True)
@@ -125,16 +135,20 @@ def steps(request: ImagePrune, snapshot: Snapshot) -> tuple[ApiCall, ...]:
 
 
 def needs_engine(request: ImagePrune, snapshot: Snapshot) -> bool:
-    """Checks whether the snapshot alone would select too many images; see ``complete``."""
+    """Returns whether only the engine can tell which images match the prune's filters. This is the case for ``until``
+    with the containerd image store.
+    """
     return "until" in request.filters and uses_containerd(snapshot)
 
 
 async def complete(
     request: ImagePrune, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
 ) -> tuple[ImagePrune, Snapshot]:
-    """Queries the engine for ``until``, which in the containerd store refers to when each name was pulled or tagged.
+    """Fetches the data that an image prune needs, and returns the updated request and snapshot.
 
-    Images that the engine does not list as old enough under all their names are treated as having an unknown age.
+    The containerd image store applies ``until`` to the time when each tag was pulled or created, so the engine is asked
+    which tags match. If an image has a tag that does not match, the image's age is set to unknown, which excludes it
+    from the prune.
     """
     request, snapshot = await pruning.complete(request, snapshot, lookup, env)
     if not needs_engine(request, snapshot):

@@ -1,6 +1,5 @@
-"""Simulates ``DELETE /images/…`` in the classic and containerd image stores, and finds what can be pulled again.
-
-Pure.
+"""Predicts what ``docker rmi`` does in the classic and containerd image stores, and whether an image can be pulled
+again. Does no I/O.
 """
 
 from __future__ import annotations
@@ -19,24 +18,24 @@ NO_SUCH_IMAGE = "does not exist"
 
 @dataclass(frozen=True, slots=True)
 class ImageRemoval:
-    """The effect of removing some references, in order."""
+    """The effect of removing a sequence of image references."""
 
     untagged: tuple[str, ...]
-    """Removed names, as in ``Image.tags``."""
+    """The tags that are removed, in the format of ``Image.tags``."""
     deleted: tuple[Image, ...]
     """Deleted images. Intermediate images are not in any snapshot, so they have only an ID and a node."""
     refused: Mapping[str, str]
-    """Why the engine refuses each reference, as a sentence fragment that follows the reference."""
+    """Maps each image reference that the engine would refuse to remove to the reason, such as ``is used by web.1``."""
     kept: Mapping[str, str]
-    """Why an image is kept although it loses its last name, by image ID."""
+    """Maps image ID to the reason why the image is kept although its last name is removed."""
 
 
 def image_removal(
     references: Sequence[str], snapshot: Snapshot, *, force: bool = False, prune_parents: bool = True
 ) -> ImageRemoval:
-    """Predicts the effect of one ``DELETE /images/…`` per reference on the snapshot's node.
+    """Predicts the effect of running ``docker rmi`` for each reference on the snapshot's node.
 
-    A refusal does not affect later references.
+    If the engine would refuse one reference, the later ones are still processed.
     """
     store = ImageStore(snapshot, force=force, prune_parents=prune_parents)
     refused = {reference: reason for reference in references if (reason := store.remove(reference))}
@@ -44,12 +43,12 @@ def image_removal(
 
 
 def can_be_pulled(image: Image, snapshot: Snapshot) -> bool:
-    """True only on evidence that a registry has, or had, this image."""
+    """Returns true only if there is evidence that a registry has, or had, this image."""
     return bool(registry_digests(image, snapshot))
 
 
 def registry_digests(image: Image, snapshot: Snapshot) -> list[str]:
-    """Returns the digest references under which a registry is known to have had the image."""
+    """Returns the image's digest references that are known to come from a registry."""
     # The containerd store gives every named image a digest, which is its ID. That says nothing about a registry.
     pulled = [digest for digest in image.digests if _digest(digest) != image.image_id]
     specs = (name for service in snapshot.services.values() for name in (service.image, service.previous_image))
@@ -67,17 +66,18 @@ def pull_reference(image: Image, snapshot: Snapshot) -> str:
 
 
 def own_images(snapshot: Snapshot) -> list[Image]:
-    """The images of the snapshot's own node."""
+    """Returns the images on the node that the snapshot was taken from."""
     return [image for image in snapshot.images.values() if image.node_id in ("", snapshot.node_id)]
 
 
 def uses_containerd(snapshot: Snapshot) -> bool:
-    """Checks whether the snapshot's engine uses the containerd image store."""
     return snapshot.engine is not None and snapshot.engine.containerd_store
 
 
 def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, str]:
-    """Returns the names of the (running, stopped) containers that use an image or a volume."""
+    """Returns two comma-separated lists of the containers that use an image or a volume: the running ones and the
+    stopped ones.
+    """
     index = relations(snapshot)
     if isinstance(resource, Image):
         users = tuple(
@@ -95,7 +95,7 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
 
 
 def repository(reference: str) -> str:
-    """A reference without its tag and digest."""
+    """Returns the reference without its tag and digest."""
     name = reference.partition("@")[0]
     return name.removesuffix(f":{_tag(name)}")
 
@@ -131,14 +131,19 @@ class ImageStore:
         self.kept: dict[str, str] = {}
 
     def remove(self, reference: str) -> str:
-        """Removes a name or an ID. Returns why the engine would refuse, or an empty string."""
+        """Simulates removing an image by name or ID. Returns why the engine would refuse, or an empty string on
+        success.
+        """
         image_id, name = self.resolve(reference)
         if not image_id:
             return NO_SUCH_IMAGE
         return self._remove_containerd(image_id, name) if self._containerd else self._remove_classic(image_id, name)
 
     def resolve(self, reference: str) -> tuple[str, str]:
-        """Returns (image ID, normalized name). The name is empty for an ID; both are empty if no image matches."""
+        """Looks up an image reference and returns (image ID, normalized name).
+
+        The name is empty if the reference is an ID; both are empty if no image matches.
+        """
         name = with_tag(reference)
         digest = _digest(name)
         if digest and not self._containerd:
@@ -155,7 +160,7 @@ class ImageStore:
         tags = [other for other in names if "@" not in other]
         single = len(tags) <= 1 and len(set(map(repository, names))) <= 1
         if not name:
-            reason = self._in_use(image_id, self._force) or self.has_children(image_id)
+            reason = self._in_use(image_id, self._force) or self.describe_children(image_id)
             if reason or not (single or self._force):
                 return reason or self._has_several_names(image_id)
             self._untag(image_id, names)
@@ -169,12 +174,12 @@ class ImageStore:
                 self._untag(image_id, siblings)
             if names:
                 return ""
-            if reason := self._in_use(image_id, self._force) or self.has_children(image_id):
+            if reason := self._in_use(image_id, self._force) or self.describe_children(image_id):
                 self.kept[image_id] = reason
                 return ""
         self._delete(image_id)
         for parent in self._unnamed_parents(image_id):
-            if self.has_children(parent):
+            if self.describe_children(parent):
                 break
             self._delete(parent)
         return ""
@@ -195,7 +200,7 @@ class ImageStore:
             return self._has_several_names(image_id)
         count = len(names)
         self._untag(image_id, names)
-        if count == 1 and name and not self._force and (reason := self.has_children(image_id)):
+        if count == 1 and name and not self._force and (reason := self.describe_children(image_id)):
             self.kept[image_id] = reason
         else:
             self._delete(image_id)
@@ -205,7 +210,7 @@ class ImageStore:
 
     @staticmethod
     def _same_references(name: str, names: Sequence[str]) -> list[str]:
-        """The names that the containerd store removes together with this one."""
+        """Returns the image references in ``names`` that the containerd image store removes together with ``name``."""
         siblings = [other for other in names if repository(other) == repository(name)]
         if not _tag(name) or all(_tag(other) in ("", _tag(name)) for other in siblings):
             return siblings
@@ -225,17 +230,19 @@ class ImageStore:
         running, stopped = container_users(self._images[image_id], self._snapshot)
         if running:
             return f"is used by {running}"
-        return f"is used by {stopped}, stopped" if stopped and not only_running else ""
+        return f"is used by {stopped} (stopped)" if stopped and not only_running else ""
 
-    def has_children(self, image_id: str) -> str:
-        """Returns a sentence fragment naming the images built on this one; empty if none remain."""
+    def describe_children(self, image_id: str) -> str:
+        """Returns text such as ``is the base of app:1`` if other images are built on this image; otherwise an empty
+        string.
+        """
         if not any(child in self.names for child in self._children.get(image_id, ())):
             return ""
         built_on_it = (self._images[id] for id in self.names if image_id in self._images[id].ancestors)
         return f"is the base of {listing([image.name for image in built_on_it]) or 'other images'}"
 
     def _has_several_names(self, image_id: str) -> str:
-        return f"has several names: {listing(self.names[image_id])}"
+        return f"has multiple references: {listing(self.names[image_id])}"
 
     def _untag(self, image_id: str, names: Iterable[str]) -> None:
         for name in list(names):

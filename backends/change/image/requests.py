@@ -1,4 +1,4 @@
-"""The mutating ``docker image`` commands and the API calls that the docker CLI makes for them."""
+"""The ``docker image`` commands that change something, and the API calls that the docker CLI makes for them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from urllib.parse import urlencode
 
 from backends.change.cli import value_types as types
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section
 from backends.change.cli.image_reference import name_and_tag, reference_error
@@ -62,7 +62,6 @@ class ImageRemove(ManyNamed):
 
     @property
     def platforms(self) -> list[str]:
-        """The values of ``--platform``."""
         return [platform for text in self.options.values("platform") for platform in types.STRINGS.parse(text)]
 
 
@@ -99,12 +98,12 @@ class ImagePrune(Prune):
         opposite = ("1", "true") if self.options.flag("all") else ("0", "false")
         for value in self.filters.get("dangling", ()):
             if value in opposite:
-                raise refuse(f"invalid filter 'dangling={value}'", "filter", "leave it out: --all decides that")
+                raise refuse(f"invalid filter 'dangling={value}'", "filter", "omit it: --all controls this")
         return super().validate(snapshot)
 
 
 async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker image pull``; sends the registry's credentials."""
+    """Records the API call for ``docker image pull``, with the registry credentials."""
     if problem := reference_error(request.name):
         raise refuse(problem, "NAME", "such as nginx:1.28")
     name, tag = name_and_tag(request.name)
@@ -157,24 +156,26 @@ class BuilderPrune(Prune):
     def validate(self, snapshot: Snapshot) -> PruneFilter:
         checked, filter_values = super().validate(snapshot), self.filters
         if {"until", "unused-for"} <= filter_values.keys():
-            raise refuse('conflicting filters: "until" and "unused-for"', "filter", "give one of them")
+            raise refuse('conflicting filters: "until" and "unused-for"', "filter", "use only one")
         for name in sorted(filter_values.keys() - {"label", "label!"}):
             if len(filter_values[name]) > 1:
-                raise refuse(f"filter '{name}' expects only one value", "filter", "give one of them")
+                raise refuse(f"filter '{name}' expects only one value", "filter", "use only one")
             if not filter_values[name][0]:
-                raise refuse(f"filter '{name}' has no value", "filter", "give one, or leave it out")
+                raise refuse(f"filter '{name}' has no value", "filter", "add a value, or omit the filter")
         for age in filter_values.get("until") or filter_values.get("unused-for", ()):
             checked = replace(checked, until=parse_until(age, snapshot))
-            if newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else ""):
+            if requires_newer_api("1.42", snapshot.engine.api_version if snapshot.engine is not None else ""):
                 try:
                     parse_duration(age)
                 except ValueError:
-                    raise refuse(f'this engine takes only a duration, not "{age}"', "filter", "such as 24h") from None
+                    raise refuse(f'this engine accepts only a duration, not "{age}"', "filter", "such as 24h") from None
         return checked
 
 
 async def prune_builds(request: BuilderPrune, recorder: Recorder, env: CommandEnvironment) -> None:
     params = ["all=1" if request.options.flag("all") else "", prune_query(request).removeprefix("?")]
     if size := types.BYTES.parse(request.options.text("keep-storage", "0")):
-        params.append(f"{'keep-storage' if newer('1.48', recorder.api_version) else 'reserved-space'}={size}")
+        params.append(
+            f"{'keep-storage' if requires_newer_api('1.48', recorder.api_version) else 'reserved-space'}={size}"
+        )
     recorder.write("POST", f"/build/prune?{'&'.join(filter(None, params))}".removesuffix("?"), timeout=_PRUNE_TIMEOUT)

@@ -1,4 +1,4 @@
-"""The verbs of ``docker image``."""
+"""Registers the ``docker image`` subcommands and ``builder prune`` with the functions that implement them."""
 
 from __future__ import annotations
 
@@ -16,8 +16,10 @@ from backends.change.verb import Verb
 from backends.model import Kind
 from backends.state.wording import plural
 
-#: Settings shared by all image verbs.
-_COMMON: Mapping[str, Any] = MappingProxyType({"needs": frozenset({Kind.IMAGE, Kind.CONTAINER}), "alone": True})
+#: Settings shared by all image subcommands.
+_COMMON: Mapping[str, Any] = MappingProxyType(
+    {"needs": frozenset({Kind.IMAGE, Kind.CONTAINER}), "needs_target_node_only": True}
+)
 
 VERBS = (
     Verb(
@@ -55,7 +57,7 @@ VERBS = (
         undo=plan.undo_tag,
         **_COMMON,
         node=lambda request, snapshot: node_of(snapshot, Kind.IMAGE, (request.source,)),
-        done=lambda request, _: f"is also called {request.target}",
+        done=lambda request, _: f"tagged as {request.target}",
         interspersed=False,
     ),
     Verb(
@@ -68,7 +70,7 @@ VERBS = (
         complete=prune.complete,
         steps=prune.steps,
         **_COMMON,
-        done=lambda _, compiled: f"clean-up: {plural(len(compiled.writes), 'name')} removed",
+        done=lambda _, compiled: f"pruned: {plural(len(compiled.writes), 'reference')} removed",
         since="1.25",
     ),
     Verb(
@@ -76,7 +78,7 @@ VERBS = (
         "builder prune",
         requests.prune_builds,
         plan.prune_builds,
-        undo=lambda *_: Undo(note="none: the next build makes it again"),
+        undo=lambda *_: Undo(note="none: the next build recreates it"),
         check=check_filters,
         complete=complete,
         done="cache pruned",

@@ -1,4 +1,4 @@
-"""IP addresses in a network: what uses them, and which are free. Pure."""
+"""Finds the used and free IP addresses of a network. Does no I/O."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _MAX_SCAN = 65_536
 
 @dataclass(frozen=True, slots=True)
 class AddressChoice:
-    """An address offered as a completion."""
+    """An IP address offered as a completion, with a description such as ``next free`` or its current owner."""
 
     address: str
     description: str
@@ -25,12 +25,11 @@ class AddressChoice:
 
 
 def subnets_of(network: Network, version: int) -> tuple[Subnet, ...]:
-    """Returns the network's valid IPv4 or IPv6 subnets."""
     return tuple(s for s in map(read, network.subnets) if s is not None and s.version == version)
 
 
 def holders_of_addresses(network: Network, snapshot: Snapshot) -> Mapping[str, str]:
-    """Maps each address in use to its holder: ``webapp1.3 on worker-2``, ``the gateway``."""
+    """Maps each address in use to a description of its owner, such as ``webapp1.3 on worker-2`` or ``the gateway``."""
     index = relations(snapshot)
     holders: dict[str, str] = {}
     for config in network.ipam.configs:
@@ -59,9 +58,9 @@ def holders_of_addresses(network: Network, snapshot: Snapshot) -> Mapping[str, s
             holders.setdefault(address.partition("/")[0], f"{container.name}{_on(container.node_id, snapshot)}")
     for endpoint in network.endpoints:
         balancer = endpoint.name.startswith("lb-") or endpoint.name.endswith("-endpoint")
-        who = "the load balancer" if balancer and not endpoint.container_id else endpoint.name or "an endpoint"
+        owner = "the load balancer" if balancer and not endpoint.container_id else endpoint.name or "an endpoint"
         for address in (endpoint.ipv4, endpoint.ipv6):
-            holders.setdefault(address.partition("/")[0], f"{who}{_on(endpoint.node_id, snapshot)}")
+            holders.setdefault(address.partition("/")[0], f"{owner}{_on(endpoint.node_id, snapshot)}")
     holders.pop("", None)
     return holders
 
@@ -77,7 +76,9 @@ def _on(node_id: str, snapshot: Snapshot) -> str:
 
 
 def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
-    """Yields (subnet, allocation range)."""
+    """Yields each of the network's subnets of one IP version, with its ``--ip-range`` (the whole subnet if it has
+    none).
+    """
     for config in network.ipam.configs:
         subnet, pool = read(config.subnet), read(config.ip_range or config.subnet)
         if subnet is not None and pool is not None and subnet.version == pool.version == version:
@@ -85,8 +86,8 @@ def _pools(network: Network, version: int) -> Iterator[tuple[Subnet, Subnet]]:
 
 
 def reserved_kind(address: object, subnet: Subnet) -> str:
-    """Returns ``network`` or ``broadcast`` for the two reserved addresses of an IPv4 subnet, otherwise an empty
-    string.
+    """Returns ``network`` or ``broadcast`` if ``address`` is that reserved address of an IPv4 subnet; otherwise an
+    empty string.
     """
     if subnet.version == 6 or subnet.prefixlen > 30:
         return ""
@@ -108,7 +109,10 @@ def free_addresses(network: Network, snapshot: Snapshot, version: int, count: in
 
 
 def far_address(network: Network, snapshot: Snapshot) -> str:
-    """Returns a free IPv4 address about four fifths into the first range, since the engine allocates from the start."""
+    """Returns a free IPv4 address that the engine is unlikely to allocate soon.
+
+    The address is about 80% of the way through the first allocation range; the engine allocates from the start.
+    """
     held = holders_of_addresses(network, snapshot)
     for subnet, pool in _pools(network, 4):
         if pool.num_addresses < 32:
@@ -124,16 +128,15 @@ def far_address(network: Network, snapshot: Snapshot) -> str:
 def choices(
     network: Network, snapshot: Snapshot, typed: str, version: int = 4, limit: int = 5
 ) -> tuple[AddressChoice, ...]:
-    """Completes an address: free addresses that start with the typed text, plus one in use with its holder.
-
-    If nothing is typed, the next free address comes first.
+    """Returns completions for an address: free addresses that start with the typed text, plus one used address with its
+    owner. If nothing is typed, the next free address comes first.
     """
     following = free_addresses(network, snapshot, version, 2 if not typed else 64)
     far = far_address(network, snapshot) if version == 4 else ""
-    offered = [AddressChoice(a, "the next free one" if number == 0 else "free") for number, a in enumerate(following)]
+    offered = [AddressChoice(a, "next free" if number == 0 else "free") for number, a in enumerate(following)]
     offered = [c for c in offered if c.address.startswith(typed)][: 2 if far else 3]
     if far and far.startswith(typed) and all(c.address != far for c in offered):
-        offered.append(AddressChoice(far, "free, far from those given out automatically"))
+        offered.append(AddressChoice(far, "free, far from auto-assigned addresses"))
     held = holders_of_addresses(network, snapshot)
     taken = sorted((a for a in held if a.startswith(typed) and ("." in a) == (version == 4)), key=_numeric)
     exact = [a for a in taken if a == typed]
@@ -161,23 +164,23 @@ def _fits(text: str, network: Network, version: int) -> bool:
 def address_problem(text: str, version: int, network: Network) -> tuple[str, str]:
     """Returns (problem, hint) if the address is not valid for the network, otherwise two empty strings."""
     own = subnets_of(network, version)
-    hint = f"an IPv{version} address of {listing([str(s) for s in own])}" if own else f"an IPv{version} address"
+    hint = f"an IPv{version} address in {listing([str(s) for s in own])}" if own else f"an IPv{version} address"
     try:
         address = ip_address(text)
     except ValueError:
-        return f"{text} is not an address.", hint
+        return f"{text} is not an IP address.", hint
     if address.version != version:
         return f"{text} is an IPv{address.version} address.", f"an IPv{version} address"
     if not own and network.subnets:
         return f"{network.name} has no IPv{version} subnet.", "leave it empty"
     if own and not any(address in subnet for subnet in own):
-        return f"{text} is not in {listing([str(s) for s in own])}.", f"an address of {own[0]}"
+        return f"{text} is not in {listing([str(s) for s in own])}.", f"an address in {own[0]}"
     ends = (f"{text} is the {end} address of {subnet}." for subnet in own if (end := reserved_kind(address, subnet)))
     return next(((message, hint) for message in ends), ("", ""))
 
 
 def describe_capacity(network: Network, snapshot: Snapshot) -> str:
-    """Returns ``244 of 253 free``; empty if unknown."""
+    """Describes how many of a network's IP addresses are free, such as ``244 of 253 free``; empty if unknown."""
     use = relations(snapshot).addresses(network)
     if use.size is None:
         return ""

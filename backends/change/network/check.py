@@ -1,4 +1,4 @@
-"""Checks ``docker network`` commands for what the engine would reject, or accept although it cannot work."""
+"""Checks ``docker network`` commands for settings that the engine rejects, or accepts although they cannot work."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from backends.change.diagnostic import Diagnostic, Severity, error, note, warnin
 from backends.change.names import check_name, find_container, find_network, matching, not_found, unknown
 from backends.change.network import subnets
 from backends.change.network.addresses import address_problem, free_addresses, holders_of_addresses, reserved_kind
-from backends.change.network.compile import strings
+from backends.change.network.compile import list_values
 from backends.change.network.driver_options import (
     BUILT_IN,
     ENCRYPTED,
@@ -34,7 +34,7 @@ _SWARM_DRIVERS = frozenset({"overlay"})
 
 
 def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``network create``."""
+    """Checks the name, driver, subnets and options of ``docker network create``."""
     options = request.options
     driver = options.text("driver", "bridge")
     swarm_scope = driver in _SWARM_DRIVERS or options.text("scope") == "swarm"
@@ -58,7 +58,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) ->
 
 
 def is_valid_name(name: str) -> bool:
-    """Checks whether a name is valid for a new swarm network, even if it is already in use."""
+    """Returns whether a name is allowed for a new swarm network; does not check whether it is in use."""
     return not any(check_name(name, "")) and name not in PREDEFINED
 
 
@@ -83,7 +83,7 @@ def _driver(driver: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diag
     if not swarm_scope or engine is None:
         return
     if not snapshot.in_swarm:
-        message = "This node is not a swarm manager, which swarm networks need."
+        message = "This node is not a swarm manager, which swarm networks require."
         yield error(message, "driver", "start a swarm first with docker swarm init")
     elif not snapshot.is_manager:
         yield error("Cannot create a multi-host network from a worker node.", "driver", "create it from a manager node")
@@ -94,9 +94,9 @@ def _ingress(request: NetworkCreate, snapshot: Snapshot) -> Iterator[Diagnostic]
     if not options.flag("ingress"):
         return
     if options.flag("attachable"):
-        yield error("Ingress network cannot be attachable.", "attachable", "leave --attachable out")
+        yield error("Ingress network cannot be attachable.", "attachable", "omit --attachable")
     if options.text("driver", "bridge") != "overlay":
-        yield error("The ingress network is an overlay.", "driver", "overlay")
+        yield error("The ingress network must be an overlay.", "driver", "overlay")
     present = next((n for n in snapshot.networks.values() if n.ingress), None)
     if present is not None:
         message = f"There is already an ingress network: {present.name}."
@@ -110,11 +110,11 @@ def _subnets(
     overlay = options.text("driver", "bridge") == "overlay"
     # A config-only network allocates no addresses, and may describe a LAN that its node is on.
     used = subnets.used_subnets(snapshot, routes) if not options.flag("config-only") else ()
-    requested = strings(options, "subnet")
+    requested = list_values(options, "subnet")
     if not requested and not options.flag("config-only") and not options.text("config-from"):
         if options.text("driver") in ("macvlan", "ipvlan"):
-            message = "Without a subnet it gets addresses that its parent's network does not know."
-            yield warning(message, "subnet", "that of the parent's network")
+            message = "Without a subnet, it gets addresses that do not belong to the parent interface's network."
+            yield warning(message, "subnet", "the subnet of the parent's network")
         yield from _pool(overlay, swarm_scope, snapshot, used)
     for text in requested:
         subnet = subnets.read(text)
@@ -128,26 +128,28 @@ def _subnets(
             yield warning(f"{subnet} has room for only {plural(holds, 'address', 'addresses')}.", "subnet", "a /24")
         if overlay and subnet.version == 4 and subnet.prefixlen < 24:
             yield note(
-                f"{subnet} is larger than a /24: Docker advises against that for services with virtual addresses.",
+                f"{subnet} is larger than a /24: Docker advises against that for services with virtual IPs.",
                 "subnet",
                 "several networks, or --endpoint-mode dnsrr",
             )
         yield from _overlaps(subnet, request, overlay, snapshot, used)
     for flag in ("gateway", "ip-range"):
-        for text in strings(options, flag):
+        for text in list_values(options, flag):
             try:
                 ip_address(text.partition("/")[0])
             except ValueError:
-                yield error(f"{text} is not an address.", flag, "10.20.0.1" if flag == "gateway" else "10.20.0.128/25")
+                yield error(
+                    f"{text} is not an IP address.", flag, "10.20.0.1" if flag == "gateway" else "10.20.0.128/25"
+                )
     if options.flag("ipv6") and requested and all(":" not in text for text in requested):
-        message = "IPv6 is on, and no IPv6 subnet is given: older engines refuse that."
+        message = "IPv6 is enabled without an IPv6 subnet: older engines reject that."
         yield warning(message, "ipv6", "add --subnet 2001:db8:1::/64")
 
 
 def _pool(
     overlay: bool, swarm_scope: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
-    """Checks that the address pools have a free subnet, which the engine needs if none is given."""
+    """Checks that the address pools have a free subnet for a network created without ``--subnet``."""
     if (swarm_scope and not overlay) or Kind.NETWORK not in snapshot.listed:
         return
     own = [t for t in used if t.network is None or overlay == t.network.is_swarm]
@@ -155,7 +157,7 @@ def _pool(
     if left:
         return
     if overlay:
-        message = "The swarm's address pools are used up: it would be created, but its tasks would stay New forever."
+        message = "The swarm's address pools are exhausted: it would be created, but its tasks would stay New forever."
         yield error(message, "subnet", "add a --subnet outside the pools, or remove unused networks")
     else:
         yield error("all predefined address pools have been fully subnetted", "subnet", "add a --subnet")
@@ -165,9 +167,11 @@ def _overlaps(
     subnet: Subnet, request: NetworkCreate, overlay: bool, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet]
 ) -> Iterator[Diagnostic]:
     diagnostics = list(_overlapped(subnet, request, overlay, snapshot, used))
-    worst = max((one.severity for one in diagnostics), default=None)
+    worst = max((diagnostic.severity for diagnostic in diagnostics), default=None)
     # Show one error, or up to two warnings.
-    yield from [one for one in diagnostics if one.severity is worst][: 1 if worst is Severity.ERROR else 2]
+    yield from [diagnostic for diagnostic in diagnostics if diagnostic.severity is worst][
+        : 1 if worst is Severity.ERROR else 2
+    ]
 
 
 def _overlapped(
@@ -191,11 +195,11 @@ def _overlapped(
         elif not overlay and other.network.node_id == snapshot.node_id and not other.network.is_swarm:
             yield error(f"Pool overlaps with other one on this address space: {same}.", "subnet", offered)
         elif other.network.node_id in ("", snapshot.node_id) or overlay:
-            yield warning(f"{same}: containers on both could not reach one of them.", "subnet", offered)
+            yield warning(f"{same}: a container attached to both networks could reach only one.", "subnet", offered)
 
 
 def _holds_nodes(other: subnets.UsedSubnet, snapshot: Snapshot) -> bool:
-    """Checks whether a route's subnet contains the address of a swarm node."""
+    """Returns whether a subnet contains the IP address of a swarm node."""
     for node in snapshot.nodes.values():
         try:
             if node.address and ip_address(node.address) in other.subnet:
@@ -206,7 +210,7 @@ def _holds_nodes(other: subnets.UsedSubnet, snapshot: Snapshot) -> bool:
 
 
 def parent_of(request: NetworkCreate) -> str:
-    """The parent interface of a macvlan or ipvlan network; empty for others."""
+    """Returns the parent interface of a macvlan or ipvlan network; empty for other drivers."""
     if request.options.text("driver", "bridge") not in ("macvlan", "ipvlan"):
         return ""
     return mapping(request.options.values("opt")).get(PARENT, "")
@@ -215,15 +219,17 @@ def parent_of(request: NetworkCreate) -> str:
 def suggest_subnets(
     subnet: Subnet | None, snapshot: Snapshot, used: Sequence[subnets.UsedSubnet], overlay: bool
 ) -> tuple[str, ...]:
-    """Suggests free subnets of the same size as ``subnet``, nearby ones first; without it, the next free ones in the
-    pools.
+    """Suggests free subnets of the same size as ``subnet``, nearest first. If ``subnet`` is ``None``, suggests the next
+    free subnets in the address pools.
     """
     among = subnets.pools(snapshot, overlay) if subnet is None else _search_ranges(subnet, snapshot, overlay)
     return subnets.free_subnets(used, among)
 
 
 def _search_ranges(subnet: Subnet, snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Returns the ranges to search for alternatives: next to the given subnet, then the pools."""
+    """Returns the address ranges to search for an alternative to ``subnet``, as (range, prefix length) pairs: a
+    supernet of ``subnet`` and, for IPv4, Docker's default address pools.
+    """
     if subnet.version == 6:
         return ((str(subnet.supernet(min(8, subnet.prefixlen))), subnet.prefixlen),)
     wide = max(8, subnet.prefixlen - 8)
@@ -246,42 +252,42 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
                 expected = option.accepts if option.key != MTU else "a number from 68 to 65535, such as 1400"
                 yield error(problem, "opt", expected, key)
         elif key == ENCRYPTED:
-            yield warning("Only overlays can be encrypted.", "opt", "leave encrypted out", key)
+            yield warning("Only overlays can be encrypted.", "opt", "omit encrypted", key)
         elif known_options:
             message = f"The driver {driver} has no known option {key}."
-            close = next((one.key for one in known_options if key and key.lower() in one.key), "")
+            close = next((known.key for known in known_options if key and key.lower() in known.key), "")
             yield warning(message, "opt", f"did you mean {close}?" if close else f"such as {known_options[0].key}", key)
     if driver in ("macvlan", "ipvlan") and PARENT not in driver_opts and not request.options.text("config-from"):
-        message = "Without a parent interface it reaches nothing outside the node."
+        message = "Without a parent interface, it cannot reach anything outside the node."
         yield warning(message, "opt", f"parent=eth0 for {driver}", PARENT)
 
 
 def _config_only(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
-    """Checks ``--config-only`` and ``--config-from``."""
+    """Rejects flags that conflict with ``--config-only`` or ``--config-from``, and warns if ``--config-from`` is needed
+    but missing.
+    """
     options = request.options
     if options.flag("config-only"):
         wide = [flag for flag in ("ingress", "internal", "attachable") if options.flag(flag)]
         wide += ["scope"] if options.text("scope") == "swarm" else []
         for flag in wide:
-            message = "A config-only network only describes a network on its node."
+            message = "A config-only network only holds node-local settings."
             yield error(message, flag, f"--{flag} belongs to the network created from it")
         if options.text("config-from"):
-            yield error(
-                "A config-only network cannot be created from another one.", "config-from", "leave one of them out"
-            )
+            yield error("A config-only network cannot be created from another one.", "config-from", "omit one of them")
     elif options.text("config-from"):
         for flag in ("subnet", "gateway", "ip-range", "aux-address", "opt", "label", "ipv6"):
             if flag in options:
-                yield error("The configuration it is created from already sets this.", flag, f"leave --{flag} out")
+                yield error("The config-only network already sets this.", flag, f"omit --{flag}")
     elif options.text("scope") == "swarm" and driver in ("bridge", "macvlan", "ipvlan"):
-        message = f"A {driver} network of the swarm is created on each node from a config-only network there."
+        message = f"A swarm-scoped {driver} network needs a config-only network on each node."
         yield warning(message, "scope", "--config-from, with a network created with --config-only on each node")
 
 
 def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
     """Rejects a gateway that is the network or broadcast address."""
-    requested = [subnet for subnet in map(subnets.read, strings(request.options, "subnet")) if subnet is not None]
-    for text in strings(request.options, "gateway"):
+    requested = [subnet for subnet in map(subnets.read, list_values(request.options, "subnet")) if subnet is not None]
+    for text in list_values(request.options, "gateway"):
         try:
             address = ip_address(text)
         except ValueError:
@@ -292,7 +298,7 @@ def _gateways(request: NetworkCreate) -> Iterator[Diagnostic]:
 
 
 def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``network connect``."""
+    """Checks that the container can be connected to the network with the requested addresses and aliases."""
     network, container = find_network(snapshot, request.network), find_container(snapshot, request.container)
     yield from unknown((request.network,), snapshot, Kind.NETWORK)
     yield from unknown((request.container,), snapshot, Kind.CONTAINER)
@@ -321,16 +327,16 @@ def _check_container(container: Container, network: Network, snapshot: Snapshot)
     if container.network_mode in ("host", "none") or container.network_mode.startswith("container:"):
         message = f"{container.name} shares the network of {container.network_mode.replace('container:', 'container ')}"
         yield error(
-            f"{message} and cannot be connected to another.", "CONTAINER", "a container with a network of its own"
+            f"{message} and cannot be connected to another.", "CONTAINER", "a container with its own network stack"
         )
     if container.service_name:
         yield warning(
-            f"{container.name} is a task of {container.service_name}: the next one will not be on {network.name}.",
+            f"{container.name} is a task of {container.service_name}: the next task will not be on {network.name}.",
             "CONTAINER",
             command_line("docker service update --network-add", network.name, container.service_name),
         )
     if container.state not in ("running", "paused"):
-        message = f"{container.name} is {container.state}: any network is accepted now, and may fail when it starts."
+        message = f"{container.name} is {container.state}: any network is accepted now, but it may fail to start."
         yield warning(message, "CONTAINER", "start it first")
 
 
@@ -347,15 +353,15 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
             yield error(problem, flag, hint)
         elif text in held:
             following = free_addresses(network, snapshot, version, 1)
-            instead = f"{following[0]}, the next free one" if following else "none to get the next free one"
+            instead = f"{following[0]}, the next free address" if following else "omit it to get the next free address"
             yield error(f"Address already in use: {text} is {held[text]}.", flag, instead)
         elif default:
-            yield error("On the network bridge the engine assigns the addresses.", flag, "leave it empty")
-    for text in strings(options, "link-local-ip"):
+            yield error("On the default bridge network, the engine assigns the addresses.", flag, "leave it empty")
+    for text in list_values(options, "link-local-ip"):
         try:
             ip_address(text)
         except ValueError:
-            yield error(f"{text} is not an address.", "link-local-ip", "such as 169.254.34.68")
+            yield error(f"{text} is not an IP address.", "link-local-ip", "such as 169.254.34.68")
     if default and options.values("alias"):
         yield error("Aliases only work on user-defined networks, not on bridge.", "alias", "leave it empty")
     use = relations(snapshot).addresses(network)
@@ -366,7 +372,7 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
 
 def _aliases(request: NetworkConnect, network: Network, snapshot: Snapshot) -> Iterator[Diagnostic]:
     index = relations(snapshot)
-    for alias in strings(request.options, "alias"):
+    for alias in list_values(request.options, "alias"):
         services = [s.name for s in index.services_on(network) if s.name == alias]
         others = [
             c.name
@@ -374,8 +380,10 @@ def _aliases(request: NetworkConnect, network: Network, snapshot: Snapshot) -> I
             if c.name != request.container and (c.name == alias or alias in _names(c, network, snapshot))
         ]
         if services or others:
-            who = listing([*services, *others], 3)
-            yield warning(f"{alias} is already {who}: the name would resolve to either.", "alias", "another name")
+            owners = listing([*services, *others], 3)
+            yield warning(
+                f"{alias} already refers to {owners}: the name would resolve to either.", "alias", "another name"
+            )
 
 
 def _names(container: Container, network: Network, snapshot: Snapshot) -> tuple[str, ...]:
@@ -384,7 +392,7 @@ def _names(container: Container, network: Network, snapshot: Snapshot) -> tuple[
 
 
 def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``network disconnect``."""
+    """Checks that the container is connected to the network, and notes if that is its only network."""
     network = find_network(snapshot, request.network)
     container = find_container(snapshot, request.container)
     for kind, name in ((Kind.NETWORK, request.network), (Kind.CONTAINER, request.container)):
@@ -400,7 +408,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, context: CheckCon
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Checks ``network rm`` for networks that are in use, naming their users."""
+    """Checks that the networks to remove exist and are not in use, naming any services and containers that use them."""
     index, removed = relations(snapshot), set[str]()
     for name in request.names:
         network = find_network(snapshot, name)
@@ -428,14 +436,16 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
         elif stopped:
             pronoun = "it" if len(stopped) == 1 else "they"
             yield warning(
-                f"{listing(stopped)}, stopped, {'needs' if len(stopped) == 1 else 'need'} {network.name}: "
-                f"{pronoun} could not start again.",
+                (
+                    f"{listing(stopped)} (stopped) {'needs' if len(stopped) == 1 else 'need'} {network.name}: "
+                    f"{pronoun} would fail to start."
+                ),
                 "NETWORK",
                 f"{command_line('docker network disconnect', network.name)} for each first",
             )
         removed.add(network.id)  # a network created from a config-only one must be removed first
-        others = (one for one in snapshot.networks.values() if network.config_only and one.id not in removed)
-        dependents = [one.name for one in others if one.config_from == network.name]
+        others = (other for other in snapshot.networks.values() if network.config_only and other.id not in removed)
+        dependents = [other.name for other in others if other.config_from == network.name]
         if dependents:
             yield error(
                 f"{listing(dependents)} {'is' if len(dependents) == 1 else 'are'} created from {network.name}.",

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import unquote
 
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import OptionSet
 from backends.change.network.requests import (
@@ -23,7 +23,7 @@ from backends.errors import ApiError, NotFound
 
 
 def new_network(request: NetworkCreate, api_version: str = "") -> Spec:
-    """The body of ``POST /networks/create``. Raises ``BadCommand``."""
+    """Returns the body of ``POST /networks/create``. Raises ``BadCommand``."""
     options = request.options
     body: Spec = {
         "Driver": options.text("driver", "bridge"),
@@ -45,20 +45,20 @@ def new_network(request: NetworkCreate, api_version: str = "") -> Spec:
     for flag, key in (("ipv4", "EnableIPv4"), ("ipv6", "EnableIPv6")):
         if flag in options:
             body[key] = options.flag(flag)
-    if newer("1.44", api_version):
+    if requires_newer_api("1.44", api_version):
         body["CheckDuplicate"] = True
     return body
 
 
-def strings(options: OptionSet, flag: str) -> list[str]:
-    """Returns the values of a flag that accepts comma-separated lists."""
+def list_values(options: OptionSet, flag: str) -> list[str]:
+    """Returns all values of a ``docker network`` flag, splitting comma-separated lists such as ``--alias a,b``."""
     parse = NetworkCreate.flags.get(flag, NetworkConnect.flags.get(flag))
     return [text for value in options.values(flag) for text in (parse.type.parse(value) if parse else [value])]
 
 
 def ipam_configs(options: OptionSet) -> list[Spec]:
-    """Subnets, each with the range, gateway and auxiliary addresses that lie in it. Raises ``BadCommand``."""
-    subnets, ranges, gateways = (strings(options, flag) for flag in ("subnet", "ip-range", "gateway"))
+    """Returns one IPAM config per subnet, with its range, gateway and auxiliary addresses. Raises ``BadCommand``."""
+    subnets, ranges, gateways = (list_values(options, flag) for flag in ("subnet", "ip-range", "gateway"))
     if len(subnets) < len(ranges) or len(subnets) < len(gateways):
         flag = "ip-range" if len(subnets) < len(ranges) else "gateway"
         raise refuse("every ip-range or gateway must have a corresponding subnet", flag, "add --subnet")
@@ -66,7 +66,7 @@ def ipam_configs(options: OptionSet) -> list[Spec]:
     for subnet in subnets:
         if any(_within(subnet, other) or _within(other, subnet) for other in configs):
             raise refuse(
-                "multiple overlapping subnet configuration is not supported", "subnet", "subnets that share nothing"
+                "multiple overlapping subnet configuration is not supported", "subnet", "subnets that do not overlap"
             )
         configs[subnet] = {"Subnet": subnet}
     _assign_to_subnets(configs, ranges, "IPRange", "ip-range", "range", "ranges")
@@ -77,7 +77,7 @@ def ipam_configs(options: OptionSet) -> list[Spec]:
             raise refuse(f"no matching subnet for aux-address {text}: it has no address", "aux-address", "NAME=ADDRESS")
         matching = [subnet for subnet in configs if _within(address, subnet)]
         if not matching:
-            raise refuse(f"no matching subnet for aux-address {address}", "aux-address", "an address of a --subnet")
+            raise refuse(f"no matching subnet for aux-address {address}", "aux-address", "an address in a --subnet")
         for subnet in matching:
             configs[subnet].setdefault("AuxiliaryAddresses", {})[name] = address
     return list(configs.values())
@@ -89,7 +89,7 @@ def _assign_to_subnets(
     for value in values:
         matching = [subnet for subnet in configs if _within(value, subnet)]
         if not matching:
-            raise refuse(f"no matching subnet for {noun} {value}", flag, "one that lies in a --subnet")
+            raise refuse(f"no matching subnet for {noun} {value}", flag, "one within a --subnet")
         for subnet in matching:
             present = configs[subnet].get(key)
             if present:
@@ -117,22 +117,22 @@ def _within(inner: str, subnet: str) -> bool:
 
 
 async def create(request: NetworkCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``network create``."""
+    """Records the API call for ``docker network create``."""
     recorder.write("POST", "/networks/create", new_network(request, recorder.api_version))
 
 
 async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``network connect``; always sends a complete endpoint."""
+    """Records the API call for ``docker network connect``. Like the CLI, sends all endpoint fields, even empty ones."""
     options = request.options
     addresses: Spec = {}
     assign(addresses, "IPv4Address", options.text("ip"))
     assign(addresses, "IPv6Address", options.text("ip6"))
-    assign(addresses, "LinkLocalIPs", strings(options, "link-local-ip"))
+    assign(addresses, "LinkLocalIPs", list_values(options, "link-local-ip"))
     endpoint = new_endpoint(
         IPAMConfig=addresses,
         Links=list(options.values("link")) or None,
-        Aliases=strings(options, "alias"),
-        DriverOpts=driver_options(strings(options, "driver-opt")),
+        Aliases=list_values(options, "alias"),
+        DriverOpts=driver_options(list_values(options, "driver-opt")),
         GwPriority=NetworkConnect.flags["gw-priority"].type.parse(options.text("gw-priority", "0")),
     )
     body: Spec = {"Container": request.container, "EndpointConfig": endpoint}
@@ -140,7 +140,9 @@ async def connect(request: NetworkConnect, recorder: Recorder, env: CommandEnvir
 
 
 def new_endpoint(**fields: Any) -> Spec:
-    """An endpoint as the CLI sends it, with its empty fields."""
+    """Returns an Engine API ``EndpointSettings`` object with ``fields`` set and all other fields empty, as the docker
+    CLI sends it.
+    """
     return {
         **dict.fromkeys(("IPAMConfig", "Links", "Aliases", "DriverOpts")),
         "MacAddress": "",
@@ -165,7 +167,7 @@ def _membership(request: NetworkConnect | NetworkDisconnect, recorder: Recorder,
 
 
 async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether a connect or disconnect whose response was lost took effect."""
+    """Checks whether a network connect or disconnect call took effect, after its response was lost."""
     _, _, network, action = map(unquote, step.path.split("/"))
     try:
         inspected = await engine.call("GET", f"/containers/{segment(str(nested(step.body, 'Container')))}/json")
@@ -178,7 +180,7 @@ async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
 
 
 def driver_options(texts: Sequence[str]) -> dict[str, str]:
-    """Parses ``KEY=VALUE`` strings. Raises ``BadCommand``."""
+    """Parses the ``KEY=VALUE`` strings of ``--driver-opt``. Raises ``BadCommand``."""
     options: dict[str, str] = {}
     for text in texts:
         key, separator, value = text.partition("=")
@@ -189,13 +191,15 @@ def driver_options(texts: Sequence[str]) -> dict[str, str]:
 
 
 async def disconnect(request: NetworkDisconnect, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``network disconnect``."""
+    """Records the API call for ``docker network disconnect``."""
     body: Spec = {"Container": request.container, "Force": request.options.flag("force")}
     _membership(request, recorder, "disconnect", body)
 
 
 async def remove(request: NetworkRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``network rm``; inspects each network first, as the CLI does to warn about the routing mesh."""
+    """Records the API calls for ``docker network rm``. Each network is inspected first, as the CLI does to warn about
+    removing the ingress network.
+    """
     for name in request.names:
         path = f"/networks/{name_segment('network', name)}"
         with contextlib.suppress(NotFound):

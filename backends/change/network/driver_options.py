@@ -1,4 +1,4 @@
-"""Known network driver options, with their purpose and accepted values. Pure.
+"""Known network driver options (``--opt``), with their purpose and accepted values.
 
 Taken from moby's ``libnetwork/drivers`` and ``netlabel``, and Docker's manual. Other options are still allowed: plugins
 have their own, and newer engines add more.
@@ -24,8 +24,6 @@ _BRIDGE = "com.docker.network.bridge."
 
 @dataclass(frozen=True, slots=True)
 class DriverOption:
-    """An option of a network driver."""
-
     key: str
     accepts: str
     """Describes the accepted values: ``true or false``, ``a number``, …."""
@@ -36,22 +34,22 @@ class DriverOption:
 
 
 _BOOL = ("true", "false")
-_MTU = DriverOption(MTU, "bytes, 68 to 65535", "largest packet")
+_MTU = DriverOption(MTU, "bytes, 68 to 65535", "maximum packet size")
 _IFNAMES = DriverOption(
-    "com.docker.network.container_iface_prefix", "a prefix", "names of interfaces inside: eth unless set"
+    "com.docker.network.container_iface_prefix", "a prefix", "prefix of container interfaces, default eth"
 )
 OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
     {
         "bridge": (
-            DriverOption(f"{_BRIDGE}name", "an interface name", "name of the bridge on the node: br-ID unless set"),
-            DriverOption(f"{_BRIDGE}enable_icc", "true or false", "false keeps its containers apart", _BOOL),
+            DriverOption(f"{_BRIDGE}name", "an interface name", "name of the bridge on the node, default br-ID"),
+            DriverOption(f"{_BRIDGE}enable_icc", "true or false", "false isolates containers from each other", _BOOL),
             DriverOption(
                 f"{_BRIDGE}enable_ip_masquerade",
                 "true or false",
-                "false sends packets out with their own address",
+                "false disables NAT for outgoing traffic",
                 _BOOL,
             ),
-            DriverOption(f"{_BRIDGE}host_binding_ipv4", "an address", "where ports are published: 0.0.0.0 unless set"),
+            DriverOption(f"{_BRIDGE}host_binding_ipv4", "an address", "address for published ports, default 0.0.0.0"),
             DriverOption(
                 f"{_BRIDGE}gateway_mode_ipv4",
                 "nat, routed, isolated or nat-unprotected",
@@ -64,9 +62,7 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
                 "the same for IPv6",
                 ("nat", "routed", "isolated", "nat-unprotected"),
             ),
-            DriverOption(
-                f"{_BRIDGE}inhibit_ipv4", "true or false", "true gives the bridge no address of its own", _BOOL
-            ),
+            DriverOption(f"{_BRIDGE}inhibit_ipv4", "true or false", "true gives the bridge no IP address", _BOOL),
             DriverOption(
                 f"{_BRIDGE}trusted_host_interfaces", "names, separated by :", "interfaces that may reach all ports"
             ),
@@ -74,26 +70,24 @@ OPTIONS: Mapping[str, tuple[DriverOption, ...]] = MappingProxyType(
             _IFNAMES,
         ),
         "overlay": (
-            DriverOption(
-                ENCRYPTED, "nothing, or true or false", "IPsec between the nodes, protocol 50; costs speed", _BOOL
-            ),
+            DriverOption(ENCRYPTED, "true, false or no value", "IPsec between the nodes, protocol 50; slower", _BOOL),
             _MTU,
             DriverOption(VXLAN, "numbers from 256, separated by commas", "the VXLAN IDs, one for each subnet"),
         ),
         "macvlan": (
-            DriverOption(PARENT, "an interface of the node", "the interface below it, or a VLAN: eth0.120"),
+            DriverOption(PARENT, "an interface of the node", "the parent interface, or a VLAN: eth0.120"),
             DriverOption(
                 "macvlan_mode",
                 "bridge, vepa, private or passthru",
-                "bridge unless set",
+                "default bridge",
                 ("bridge", "vepa", "private", "passthru"),
             ),
             _MTU,
         ),
         "ipvlan": (
-            DriverOption(PARENT, "an interface of the node", "the interface below it"),
-            DriverOption("ipvlan_mode", "l2, l3 or l3s", "l2 unless set; in l3 the node routes", ("l2", "l3", "l3s")),
-            DriverOption("ipvlan_flag", "bridge, private or vepa", "bridge unless set", ("bridge", "private", "vepa")),
+            DriverOption(PARENT, "an interface of the node", "the parent interface"),
+            DriverOption("ipvlan_mode", "l2, l3 or l3s", "default l2; in l3 the node routes", ("l2", "l3", "l3s")),
+            DriverOption("ipvlan_flag", "bridge, private or vepa", "default bridge", ("bridge", "private", "vepa")),
             _MTU,
         ),
     }
@@ -108,13 +102,13 @@ def options_of(driver: str) -> tuple[DriverOption, ...]:
 
 
 def option_of(driver: str, key: str) -> DriverOption | None:
-    """Finds an option by key; ``None`` if it is unknown."""
+    """Returns a network driver's option by its key or an alias of the key; ``None`` if it is unknown."""
     canonical = _ALIASES.get(key, key)
-    return next((one for one in options_of(driver) if one.key == canonical), None)
+    return next((option for option in options_of(driver) if option.key == canonical), None)
 
 
 def value_problem(option: DriverOption, value: str) -> str:
-    """Returns why a value is invalid, or an empty string if it is valid."""
+    """Returns why ``value`` is invalid for a driver option, or an empty string if it is valid."""
     if option.key == MTU:
         return (
             ""
@@ -128,10 +122,10 @@ def value_problem(option: DriverOption, value: str) -> str:
         try:
             return "" if ip_address(value).version == 4 else f"{value} is not an IPv4 address."
         except ValueError:
-            return f"{value or 'nothing'} is not an address."
+            return f"{value or 'nothing'} is not an IP address."
     if option.key in (f"{_BRIDGE}name", PARENT):
         if not value:
-            return "" if option.key == PARENT else "A bridge needs a name, or leave the option out."
+            return "" if option.key == PARENT else "Enter a bridge name, or omit the option."
         return (
             "" if len(value) <= 15 and "/" not in value and " " not in value else f"{value} is not an interface name."
         )

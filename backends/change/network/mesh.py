@@ -1,11 +1,11 @@
-"""Replaces the ingress network, temporarily unpublishing the ports of the services that use it. Pure."""
+"""Builds the commands that replace the ingress network, temporarily unpublishing the ports that use it."""
 
 from __future__ import annotations
 
 from backends.change.cli.flags import OptionSet
 from backends.change.network.driver_options import MTU
 from backends.change.network.requests import NetworkCreate, NetworkRemove
-from backends.change.plan_summary import PlanSummary, Together
+from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.request import Request
 from backends.change.service.requests import ServiceUpdate
 from backends.change.spec import mapping
@@ -18,43 +18,54 @@ def ingress_of(snapshot: Snapshot) -> Network | None:
 
 
 def publishers(snapshot: Snapshot) -> tuple[Service, ...]:
-    """Returns the services with ingress ports, which prevent the engine from removing the network."""
+    """Returns the services with ingress ports, which prevent the engine from removing the ingress network."""
     services = (s for s in snapshot.services.values() if any(port.mode == "ingress" for port in s.ports))
     return tuple(sorted(services, key=lambda service: service.name))
 
 
 def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
-    """Unpublishes the ports, replaces the network and republishes them; only creates the network if there is none."""
+    """Expands the ``network create`` in ``request`` into a sequence that unpublishes all ingress ports, replaces the
+    ingress network and publishes the ports again.
+
+    If there is no ingress network yet, ``request`` is returned unchanged.
+    """
     old, services = ingress_of(snapshot), publishers(snapshot)
     if old is None or not isinstance(request, NetworkCreate):
         return request
     options = request.options
     mtu = mapping(options.values("opt")).get(MTU, "")
     with_it = listing([*options.values("subnet"), *([f"an MTU of {mtu}"] if mtu else [])])
-    new = "made again" if request.name == old.name else f"{request.name} is made"
+    new = "recreated" if request.name == old.name else f"{request.name} is created"
     main = [f"{old.name} is removed, and {new}{f' with {with_it}' if with_it else ''}."]
     notes = []
     if services:
         names, it = listing([s.name for s in services], 8), "its" if len(services) == 1 else "their"
         ports = sorted({port.published for s in services for port in s.ports if port.mode == "ingress"})
         main = [
-            f"Docker replaces it only while no service uses it, so {names} pause{'s' if len(services) == 1 else ''}: "
-            f"{it} tasks restart without published ports, and once more with them.",
-            f"{plural(len(ports), 'port')} do{'es' if len(ports) == 1 else ''} not answer meanwhile: "
+            (
+                f"Docker can replace it only while no service uses it, so {names} "
+                f"{'is' if len(services) == 1 else 'are'} interrupted: {it} tasks restart without published ports, "
+                "then again with them."
+            ),
+            f"{plural(len(ports), 'port')} do{'es' if len(ports) == 1 else ''} not respond meanwhile: "
             f"{listing(list(map(str, ports)), 12)}.",
             *main,
         ]
-        notes.append(f"A later rollback of {names} leads to the version without ports: publish them again then.")
+        notes.append(
+            f"A later rollback of {names} restores the version without ports: you would have to publish them again."
+        )
     pausing = f", pause {plural(len(services), 'service')}" if services else ""
     versions = {node.engine_version for node in snapshot.nodes.values()} - {""}
     if len(versions) > 1:
-        notes.append(f"The nodes run engines {listing(sorted(versions))}: Docker advises to have one version first.")
+        notes.append(
+            f"The nodes run engines {listing(sorted(versions))}: Docker recommends aligning the versions first."
+        )
     summary = PlanSummary(
         f"Replace {old.name}{pausing}",
-        (*main, "If a step fails, the old network and all ports are put back."),
+        (*main, "If a step fails, the old network and all ports are restored."),
         cautions=tuple(notes),
     )
-    return Together(
+    return AtomicSequence(
         parts=(*map(_paused, services), NetworkRemove(names=(old.name,)), request),
         last=tuple(map(_published, services)),
         pauses=len(services),
@@ -65,7 +76,9 @@ def replace_ingress(request: Request, snapshot: Snapshot) -> Request:
 
 
 def _targets(service: Service) -> list[str]:
-    """Returns the target ports for ``--publish-rm``, which also removes host-mode ports with the same target."""
+    """Returns the ``--publish-rm`` values that unpublish a service's ingress ports. Docker then also removes host-mode
+    ports with the same target port.
+    """
     return list(dict.fromkeys(f"{port.target}/{port.protocol}" for port in service.ports if port.mode == "ingress"))
 
 

@@ -1,4 +1,6 @@
-"""How a network affects a container: default gateway, peers, and services that refer to it by name. Pure."""
+"""Predicts how joining or leaving a network affects a container: its default gateway, its peers, and the services that
+refer to it by name.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +14,11 @@ from backends.state.wording import listing
 
 
 def gateway_network(container: Container, network: Network, priority: int, snapshot: Snapshot) -> tuple[str, bool]:
-    """Returns (network that provides the default gateway after connecting, whether that is unchanged).
+    """Predicts which network provides a container's default gateway after it connects to ``network``.
 
-    The name is empty if there is no gateway. Follows libnetwork: highest priority, then first by name; internal
-    networks have no gateway, and an overlay's gateway is docker_gwbridge.
+    Returns (network name, whether the gateway is unchanged); the name is empty if there is no gateway. Follows
+    libnetwork: highest priority, then first by name; internal networks have no gateway, and an overlay's gateway is
+    docker_gwbridge.
     """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
@@ -32,7 +35,9 @@ def gateway_network(container: Container, network: Network, priority: int, snaps
 
 
 def _default_gateway(networks: Sequence[Network]) -> str:
-    """Returns the network that provides the default gateway among networks of equal priority."""
+    """Returns the name of the network that provides the default gateway of a container on all of ``networks``, assuming
+    equal ``--gw-priority``; empty if none does.
+    """
     bridged = sorted(n.name for n in networks if not n.internal and n.driver not in ("overlay", "host", "null"))
     if bridged:
         return bridged[0]
@@ -40,7 +45,7 @@ def _default_gateway(networks: Sequence[Network]) -> str:
 
 
 def peers(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
-    """Returns the services and other running containers on a network."""
+    """Returns the names of the services and other running standalone containers on a container's network."""
     index = relations(snapshot)
     service_names = [s.name for s in index.services_on(network)]
     return service_names + [
@@ -51,7 +56,9 @@ def peers(container: Container, network: Network, snapshot: Snapshot) -> list[st
 
 
 def referring_services(container: Container, network: Network, snapshot: Snapshot) -> list[str]:
-    """Returns the services on the network that refer to the container by name or alias."""
+    """Returns the names of the services on the network whose settings mention the container's name or alias as a host
+    name.
+    """
     attached = relations(snapshot).attachment(container, network)
     names = {container.name, *(attached.aliases if attached is not None else ())}
     return [
@@ -62,15 +69,15 @@ def referring_services(container: Container, network: Network, snapshot: Snapsho
 
 
 def describe_lost_peers(container: Container, network: Network, snapshot: Snapshot) -> str:
-    """Describes which peers lose access to a running container when it leaves a network, and which still have a path.
+    """Describes which peers can and cannot reach a running container after it leaves a network.
 
-    The engine does not list open connections, so the message only says that they break.
+    The engine does not list open connections, so the message only gives a general warning that they will break.
     """
     index = relations(snapshot)
     rest = [n for n in snapshot.networks.values() if n.id != network.id and index.attachment(container, n) is not None]
     others = [name for name in peers(container, network, snapshot) if name != container.service_name]
     if not others:
-        return f"Nobody else is on {network.name}."
+        return f"Nothing else is on {network.name}."
     shared_networks = {name: n.name for n in reversed(rest) for name in peers(container, n, snapshot)}
     still_connected = [name for name in others if name in shared_networks]
     lost = [name for name in others if name not in shared_networks]
@@ -93,12 +100,13 @@ def describe_lost_peers(container: Container, network: Network, snapshot: Snapsh
 
 
 def _exposed_ports(container: Container) -> list[PortBinding]:
-    """Returns the container's declared ports, without duplicates."""
     return list({(p.container_port, p.protocol): p for p in container.ports}.values())
 
 
 def disconnect_facts(container: Container, network: Network, snapshot: Snapshot) -> list[tuple[str, str]]:
-    """Returns (label, text) facts to show before a container is disconnected."""
+    """Returns the (label, text) rows that the confirmation shows before a container is disconnected: its new gateway,
+    who uses it, and how to undo.
+    """
     index = relations(snapshot)
     attached_networks = [n for n in snapshot.networks.values() if index.attachment(container, n) is not None]
     rest = [n for n in attached_networks if n.id != network.id]
@@ -107,22 +115,22 @@ def disconnect_facts(container: Container, network: Network, snapshot: Snapshot)
     if not rest:
         facts.append(("gateway", "none: it is on no other network"))
     elif before == after:
-        facts.append(("gateway", f"stays {after}" if after else "has none"))
+        facts.append(("gateway", f"stays {after}" if after else "none"))
     else:
-        facts.append(("gateway", f"becomes {after}" if after else "none any more"))
+        facts.append(("gateway", f"becomes {after}" if after else "none left"))
     users = referring_services(container, network, snapshot)
     facts.append(
         (
-            "found by",
-            f"{listing(users, 3)}, whose environment names it"
+            "used by",
+            f"{listing(users, 3)}, whose environment refers to it"
             if users
-            else "no service: none names it in its environment",
+            else "no service: none refers to it in its environment",
         )
     )
     attached = index.attachment(container, network)
     address = attached.ipv4.partition("/")[0] if attached is not None else ""
     if address:
-        facts.append(("undo", f"a connects it again; {address} may be taken by then"))
+        facts.append(("undo", f"press a to reconnect; {address} may be in use by then"))
     else:
-        facts.append(("undo", "a connects it again"))
+        facts.append(("undo", "press a to reconnect"))
     return facts

@@ -1,4 +1,4 @@
-"""Plans and undo commands for ``docker network``."""
+"""Describes what each ``docker network`` command will do, and builds the command that undoes it."""
 
 from __future__ import annotations
 
@@ -31,27 +31,29 @@ from backends.state.wording import listing, plural
 
 def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     if request.options.flag("config-only"):
-        message = "Describes a network of its node, from which one of the swarm can be made."
-        return PlanSummary(f"Create configuration {request.name}", (message,))
+        message = "Holds this node's settings, from which a swarm-scoped network can be created."
+        return PlanSummary(f"Create config-only network {request.name}", (message,))
     driver = request.options.text("driver", "bridge")
     lines = [f"{driver}: {DRIVERS[driver]}."] if driver in DRIVERS else []
     requested = request.options.values("subnet")
     overlay = driver == "overlay"
     if requested:
-        lines.append(f"Addresses of {listing(requested)}.")
+        lines.append(f"Addresses from {listing(requested)}.")
     elif driver in ("bridge", "overlay") and not request.options.flag("config-only"):
         used = [t for t in used_subnets(snapshot) if t.network is None or overlay == t.network.is_swarm]
         following = free_subnets(used, pools(snapshot, overlay), 1)
-        lines.append(f"Addresses of the next free pool{f', most likely {following[0]}' if following else ''}.")
+        lines.append(f"Addresses from the next free subnet{f', most likely {following[0]}' if following else ''}.")
     if request.options.flag("internal"):
-        lines.append("Its containers cannot reach the outside.")
+        lines.append("Its containers have no external access.")
     if any(text.partition("=")[0] == "encrypted" for text in request.options.values("opt")):
-        lines.append("Traffic between nodes is encrypted, which costs speed.")
+        lines.append("Traffic between nodes is encrypted, which reduces throughput.")
     return PlanSummary(f"Create {driver} network {request.name}", tuple(lines))
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot with the new network added, in enough detail to check later commands."""
+    """Returns the snapshot as it would be after ``network create``, so that later commands in a sequence can be checked
+    against it.
+    """
     options = request.options
     driver, scope = options.text("driver", "bridge"), options.text("scope", "local")
     node = find_node(snapshot, request.node) if request.node else None
@@ -69,8 +71,8 @@ def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
 
 
 def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot without the networks; if several nodes have such names, only the request's node is
-    affected.
+    """Returns the snapshot as it would be after ``network rm``. If several nodes have a network of that name, only the
+    one on the request's node is removed.
     """
     node = find_node(snapshot, request.node) if request.node else None
     node_view = seen_from(snapshot, node.id) if node is not None else snapshot
@@ -86,10 +88,12 @@ def connect(request: NetworkConnect, snapshot: Snapshot, compiled: Compiled | No
     to = network.name if network is not None else request.network
     name = container.name if container is not None else request.container
     address = request.options.text("ip")
-    lines = [f"{name} gets {f'the address {address}' if address else 'an address'} of {to}, at once; nothing restarts."]
+    lines = [
+        f"{name} gets {f'the address {address}' if address else 'an address'} on {to} immediately; nothing restarts."
+    ]
     aliases = request.options.values("alias")
     if aliases:
-        lines.append(f"Its aliases there: {listing(aliases)}.")
+        lines.append(f"Aliases on that network: {listing(aliases)}.")
     return PlanSummary(f"Connect {name} to {to}", tuple(lines))
 
 
@@ -104,27 +108,31 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
     names = (
         [a for a in attached.aliases if a not in (container.name, container.id[:12])] if attached is not None else []
     )
-    loses = f"its address {address}" if address else "its place"
+    loses = f"its address {address}" if address else "its endpoint"
     if names:
         loses += f" and the {'name' if len(names) == 1 else 'names'} {listing(names)}"
     running = container.state in ("running", "paused")
-    lines = [f"{container.name} loses {loses} on {to}, at once. It {'keeps running' if running else 'stays stopped'}."]
+    lines = [
+        f"{container.name} loses {loses} on {to} immediately. It {'keeps running' if running else 'stays stopped'}."
+    ]
     if running:
         lines.append(describe_lost_peers(container, network, snapshot))
     notes: tuple[str, ...] = ()
     if container.service_name:
-        notes = (f"It is a task of {container.service_name}: only this one is taken off, the next is on {to} again.",)
+        notes = (
+            f"It is a task of {container.service_name}: only this task is disconnected; the next one joins {to} again.",
+        )
     facts = tuple(f for f in disconnect_facts(container, network, snapshot) if f[0] != "undo")
     return PlanSummary(f"Disconnect {container.name} from {to}", tuple(lines), cautions=notes, facts=facts)
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``network rm``."""
+    """Describes what ``docker network rm`` will do."""
     networks = [find_network(snapshot, name) for name in request.names]
     names = [n.name if n is not None else name for n, name in zip(networks, request.names, strict=True)]
     nodes = {snapshot.node_name(n.node_id) if n is not None and n.node_id else "" for n in networks}
-    where = f" on {nodes.pop()}" if len(nodes) == 1 and len(snapshot.nodes) > 1 and nodes != {""} else ""
-    return PlanSummary(f"Remove network {listing(names)}{where}", _removed(request.names, snapshot))
+    on_node = f" on {nodes.pop()}" if len(nodes) == 1 and len(snapshot.nodes) > 1 and nodes != {""} else ""
+    return PlanSummary(f"Remove network {listing(names)}{on_node}", _removed(request.names, snapshot))
 
 
 def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
@@ -141,19 +149,19 @@ def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:
             lines.append(f"Nothing uses {network.name}.{freed if network.subnets else ''}")
         node = snapshot.node_name(network.node_id) if network.node_id else ""
         if network.ingress:
-            lines.append("Ports published through the routing mesh stop answering on every node.")
+            lines.append("Ports published through the routing mesh stop responding on every node.")
             lines.append("No service can publish one until docker network create --ingress creates another.")
         elif network.name == GATEWAY:
             theirs = f"their containers on {node}" if node else "their containers"
-            lines.append(f"Overlays need it: through it {theirs} reach the outside.")
-            lines.append("The engine refuses while there are any, and creates it again for the next.")
+            lines.append(f"Overlay networks need it: {theirs} use it for external traffic.")
+            lines.append("The engine refuses while such containers exist, and recreates it for the next one.")
         elif node and len(snapshot.nodes) > 1:
-            lines.append(f"It is a network of {node} alone: one of its name on another node stays.")
+            lines.append(f"It is local to {node}: networks with the same name on other nodes are not affected.")
     return tuple(lines)
 
 
 def _used(users: Users) -> str:
-    """``is used by web and 2 containers``."""
+    """Returns a phrase such as ``is used by web and 2 containers``."""
     names = [service.name for service in users.services] + [c.name for c in users.containers if not c.service_id]
     return f"is used by {listing(names)}" if names else "is used"
 
@@ -169,15 +177,13 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
 
 
 def _own(snapshot: Snapshot) -> tuple[str, ...]:
-    """Returns the node IDs whose networks a typed command refers to; a standalone engine's networks have none."""
+    """Returns both values that ``Network.node_id`` can have for a network on the engine that dnet-tui is using."""
     return ("", snapshot.node_id)
 
 
 def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     removed = pruned(request, snapshot)
-    lines = [f"Removes {network.name} ({network.driver})." for network in removed] or [
-        "Nothing to remove: all networks are in use."
-    ]
+    lines = [f"Removes {network.name} ({network.driver})." for network in removed] or ["No network will be removed."]
     for network in sorted(user_defined_networks(snapshot, _own(snapshot)), key=lambda n: n.name):
         if network not in removed:
             retained = reason_to_keep(network, snapshot)
@@ -190,13 +196,15 @@ def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Recreates the network, if it is in the snapshot."""
+    """Returns the ``network create`` command that recreates the removed network; only a note if there are several
+    networks or the network is unknown.
+    """
     network = find_network(snapshot, request.names[0]) if len(request.names) == 1 else None
     return Undo(recreate_request(network), "it gets a new ID") if network is not None else Undo(note=UNDO_RECREATE)
 
 
 def undo_disconnect(request: NetworkDisconnect, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Reconnects the container with its current aliases."""
+    """Returns the ``network connect`` command that reconnects the container with its current aliases."""
     container = find_container(snapshot, request.container)
     network = find_network(snapshot, request.network)
     attachment = (

@@ -1,4 +1,4 @@
-"""Decides which networks a prune removes or keeps on the queried nodes, and why. Pure.
+"""Decides which networks a prune removes or keeps on each node, and why. Does no I/O.
 
 The engine's own prune ignores stopped containers and also removes networks that became unused after the preview. Here
 each network is listed, checked, and removed by name on its own node.
@@ -20,14 +20,14 @@ _COMPOSE = "com.docker.compose.project"
 
 @dataclass(frozen=True, slots=True)
 class UnusedNetwork:
-    """A network that nothing uses."""
+    """An unused network that the prune can remove."""
 
     network: Network
     node: str
-    """Hostname, or ``swarm`` for a swarm-scoped network."""
+    """Hostname of the network's node, or ``swarm`` for a swarm-scoped network."""
     why: str
     marked: bool = True
-    """Marked networks are removed unless the user unmarks them."""
+    """Whether the network is selected for removal; the user can deselect it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,7 @@ class KeptNetwork:
     driver: str = ""
     node: str = ""
     at_risk: bool = False
-    """True if the engine's own prune would remove it anyway."""
+    """True if only stopped containers use the network, so that Docker's own ``network prune`` would remove it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +51,7 @@ class NetworkPruning:
 
 
 def user_defined_networks(snapshot: Snapshot, node_ids: Collection[str]) -> Iterator[Network]:
-    """Yields the user-defined networks that can be removed from here: swarm-scoped ones and those on ``node_ids``."""
+    """Yields the user-defined networks that are swarm-scoped or on one of ``node_ids``."""
     for network in snapshot.networks.values():
         if network.name in PREDEFINED or network.ingress or network.name == GATEWAY:
             continue
@@ -69,10 +69,11 @@ def plan_pruning(
     label: str = "",
     allowed: Callable[[Network], bool] = lambda _: True,
 ) -> NetworkPruning:
-    """Plans a prune of the given nodes.
+    """Determines which networks a prune of the given nodes removes and which it keeps.
 
-    Only networks that pass ``older`` (seconds), ``label`` (``KEY`` or ``KEY=VALUE``) and ``allowed`` (``pruneFilters``
-    in docker's configuration) are removed.
+    An unused network is removed only if it is at least ``older`` seconds old, has ``label`` (``KEY`` or ``KEY=VALUE``)
+    and passes ``allowed``, which applies docker's ``pruneFilters``. ``missing`` has (node name, reason) for the nodes
+    that could not be checked.
     """
     unused: list[UnusedNetwork] = []
     swarm: list[Network] = []
@@ -84,8 +85,8 @@ def plan_pruning(
         used = reason_to_keep(network, snapshot)
         if used is None:
             if not allowed(network):
-                why = "unused, but kept by pruneFilters of docker's config.json"
-                retained.append(KeptNetwork(network.name, why, network.driver, _where(network, snapshot)))
+                reason = "unused, but kept by pruneFilters in docker's config.json"
+                retained.append(KeptNetwork(network.name, reason, network.driver, _where(network, snapshot)))
             elif _passes(network, now, older, label):
                 unused.append(_unused_row(network, snapshot, now))
             else:
@@ -94,22 +95,22 @@ def plan_pruning(
             swarm.append(network)
         else:
             retained.append(used)
-    retained.sort(key=lambda one: not one.at_risk)
+    retained.sort(key=lambda row: not row.at_risk)
     retained += _summary_rows(swarm, filtered_out, snapshot, node_ids)
     retained += _missing(missing)
     return NetworkPruning(tuple(unused), tuple(retained))
 
 
 def _missing(missing: Sequence[tuple[str, str]]) -> list[KeptNetwork]:
-    """Returns rows for the nodes that were not checked, grouped by reason."""
+    """Returns rows for the prune preview that list the nodes that could not be checked, one row per reason."""
     reasons: dict[str, list[str]] = {}
-    for name, why in missing:
-        reasons.setdefault(why, []).append(name)
+    for name, reason in missing:
+        reasons.setdefault(reason, []).append(name)
     return [
-        KeptNetwork("all", f"not asked: {why}", node=names[0])
+        KeptNetwork("all", f"not checked: {reason}", node=names[0])
         if len(names) == 1
-        else KeptNetwork("all", f"not asked, {why}: {listing(names, 6)}", node=plural(len(names), "node"))
-        for why, names in reasons.items()
+        else KeptNetwork("all", f"not checked, {reason}: {listing(names, 6)}", node=plural(len(names), "node"))
+        for reason, names in reasons.items()
     ]
 
 
@@ -120,63 +121,67 @@ def _where(network: Network, snapshot: Snapshot) -> str:
 def reason_to_keep(network: Network, snapshot: Snapshot) -> KeptNetwork | None:
     """Returns why a network must be kept, or ``None`` if it is unused."""
     services, containers = users_of(network, snapshot)
-    driver, where = network.driver, _where(network, snapshot)
+    driver, node = network.driver, _where(network, snapshot)
     stopped = [c.name for c in containers if c.state not in RUNNING]
     running = [c.name for c in containers if c.name not in stopped]
     if services or running:
         names = [*(s.name for s in services), *running]
-        return KeptNetwork(network.name, f"used by {listing(names, 3)}", driver, where)
+        return KeptNetwork(network.name, f"used by {listing(names, 3)}", driver, node)
     if stopped:
         verb = "needs" if len(stopped) == 1 else "need"
         pronoun = "it" if len(stopped) == 1 else "they"
-        why = (
-            f"{listing(stopped, 3)}, stopped, {verb} it. docker network prune would take it, and {pronoun} could not "
-            "start again."
+        reason = (
+            f"{listing(stopped, 3)} (stopped) {verb} it. docker network prune would remove it, "
+            f"and {pronoun} would fail to start."
         )
-        return KeptNetwork(network.name, why, driver, where, at_risk=True)
+        return KeptNetwork(network.name, reason, driver, node, at_risk=True)
     copies = [n.name for n in snapshot.networks.values() if n.config_from == network.name]
     if network.config_only and copies:
         return KeptNetwork(
-            network.name, f"{listing(copies, 3)} {'is' if len(copies) == 1 else 'are'} created from it", driver, where
+            network.name, f"{listing(copies, 3)} {'is' if len(copies) == 1 else 'are'} created from it", driver, node
         )
     if network.config_only:
-        return KeptNetwork(network.name, "config-only, which docker never prunes", driver, where)
+        return KeptNetwork(network.name, "config-only, which docker never prunes", driver, node)
     if network.endpoints and any(e.container_id for e in network.endpoints):
-        return KeptNetwork(network.name, f"used by {listing([e.name for e in network.endpoints], 3)}", driver, where)
+        return KeptNetwork(network.name, f"used by {listing([e.name for e in network.endpoints], 3)}", driver, node)
     return None
 
 
 def _unused_row(network: Network, snapshot: Snapshot, now: float) -> UnusedNetwork:
     project, stack = network.labels.get(_COMPOSE, ""), network.stack
-    why = "no service or container uses it" if network.is_swarm else "no container uses it"
+    reason = "no service or container uses it" if network.is_swarm else "no container uses it"
     if project:
-        why = "its compose project has no container"
+        reason = "its compose project has no container"
         if any(c.project == project and c.node_id == network.node_id for c in snapshot.containers.values()):
-            why = "no container of its compose project is on it"
+            reason = "no container of its compose project is on it"
     elif stack:
-        why = f"nothing of its stack {stack} is on it"
+        reason = f"nothing in its stack {stack} uses it"
     young = network.created is not None and now - network.created < MIN_PRUNE_AGE
-    return UnusedNetwork(network, _where(network, snapshot), "created less than 1 h ago" if young else why, not young)
+    return UnusedNetwork(
+        network, _where(network, snapshot), "created less than 1 h ago" if young else reason, not young
+    )
 
 
 def _summary_rows(
     swarm: Sequence[Network], filtered_out: Sequence[Network], snapshot: Snapshot, node_ids: Collection[str]
 ) -> list[KeptNetwork]:
-    """Returns one row per group of networks that are kept for the same reason."""
+    """Returns rows for the prune preview that summarize kept networks by group: swarm networks in use, those excluded
+    by filters, and built-in ones.
+    """
     rows = []
     if swarm:
         busiest = max(swarm, key=lambda n: len(users_of(n, snapshot)[0]))
         users = listing([s.name for s in users_of(busiest, snapshot)[0]], 3) or "containers"
-        name = swarm[0].name if len(swarm) == 1 else f"{len(swarm)} of the swarm"
-        why = f"used by {users}" if len(swarm) == 1 else f"used by services; {busiest.name} by {users}"
-        rows.append(KeptNetwork(name, why, swarm[0].driver if len(swarm) == 1 else "", "swarm"))
+        name = swarm[0].name if len(swarm) == 1 else f"{len(swarm)} swarm networks"
+        reason = f"used by {users}" if len(swarm) == 1 else f"used by services; {busiest.name} by {users}"
+        rows.append(KeptNetwork(name, reason, swarm[0].driver if len(swarm) == 1 else "", "swarm"))
     if filtered_out:
         names = listing([n.name for n in filtered_out], 4)
-        rows.append(KeptNetwork(names, "unused too, but kept by the filters below"))
+        rows.append(KeptNetwork(names, "also unused, but kept by the filters below"))
     each = "each node" if len(node_ids) > 1 else ""
     rows.append(KeptNetwork("bridge, host, none", "predefined, never removed", node=each))
     if any(n.name == GATEWAY and n.node_id in node_ids for n in snapshot.networks.values()):
-        rows.append(KeptNetwork(GATEWAY, "external traffic of overlays", "bridge", each))
+        rows.append(KeptNetwork(GATEWAY, "egress for overlay networks", "bridge", each))
     ingress = next((n for n in snapshot.networks.values() if n.ingress), None)
     if ingress is not None:
         rows.append(KeptNetwork(ingress.name, "the routing mesh for published ports", ingress.driver, "swarm"))
@@ -201,5 +206,5 @@ def describe_freed(removed: Sequence[UnusedNetwork]) -> str:
             f"{plural(sum(len(g.network.subnets) for g in local), 'local subnet')} on {plural(len(nodes), 'node')}"
         )
     if swarm_scoped:
-        parts.append(f"{plural(sum(len(g.network.subnets) for g in swarm_scoped), 'subnet')} of the swarm")
+        parts.append(f"{plural(sum(len(g.network.subnets) for g in swarm_scoped), 'swarm subnet')}")
     return " and ".join(parts) or "nothing"

@@ -1,4 +1,4 @@
-"""Reconstructs the ``network create`` request for an existing network. Pure."""
+"""Reconstructs the ``network create`` request for an existing network."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from backends.model import Network
 
 
 def recreate_request(network: Network) -> NetworkCreate:
-    """Keeps the name, driver, addresses, options and labels; the network ID and VXLAN ID will differ."""
+    """Returns the ``network create`` request that recreates a network with the same name, driver, subnets, options and
+    labels. The new network gets a different ID and VXLAN ID.
+    """
     flag_values: dict[str, list[str]] = {
         "driver": [network.driver] if network.driver and not network.config_only else [],
         "config-from": [network.config_from] if network.config_from else [],

@@ -1,6 +1,5 @@
-"""Builds a swarm-scoped macvlan or ipvlan network from per-node config-only networks, each with its own IP range.
-
-Pure.
+"""Builds the commands that create a swarm-scoped macvlan or ipvlan network: a config-only network on each node, with
+its own IP range, and then the network itself.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from backends.change.line import render
 from backends.change.network.driver_options import PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet
-from backends.change.plan_summary import PlanSummary, Together
+from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.quoting import command_line
 from backends.routes import NodeRoutes
 from backends.state.wording import listing, plural
@@ -23,25 +22,27 @@ from backends.state.wording import listing, plural
 
 @dataclass(frozen=True, slots=True)
 class NodeAllocation:
-    """One node's part of the network."""
+    """One node's parent interface and IP range for a swarm-scoped macvlan or ipvlan network."""
 
     node: str
     parent: str
     """The parent interface: ``eth0``, or ``eth0.130`` for VLAN 130."""
     range: Subnet
-    """The addresses that the node allocates."""
+    """The IP range from which the node allocates addresses."""
     skip_reason: str = ""
-    """Why the node is skipped, in a few words."""
+    """Why the node is left out of the network, in a few words; empty if it is included."""
 
 
 def upper_half(subnet: Subnet) -> Subnet:
-    """Returns the default range for containers; hosts usually have the lower addresses."""
+    """Returns the upper half of a subnet. This is the default range for containers, since hosts usually have the lower
+    addresses.
+    """
     halves: tuple[Subnet, ...] = tuple(subnet.subnets())
     return halves[-1]
 
 
 def split_pool(pool: Subnet, count: int) -> tuple[Subnet, ...]:
-    """Splits a pool into equal parts, one per node; empty if it has too few addresses."""
+    """Splits an IP range into ``count`` subnets of equal size, one per node; empty if the range is too small."""
     longer = max(0, count - 1).bit_length()
     if pool.prefixlen + longer > pool.max_prefixlen:
         return ()
@@ -49,7 +50,11 @@ def split_pool(pool: Subnet, count: int) -> tuple[Subnet, ...]:
 
 
 def parent_interface(machine: NodeRoutes, address: str, subnet: Subnet | None) -> str:
-    """Returns the node's interface in the subnet, or else the one that other nodes reach it on."""
+    """Suggests a node's parent interface for a macvlan or ipvlan network.
+
+    Prefers the interface with an address in ``subnet``, then the one with the node's swarm ``address``, then that of
+    the default route.
+    """
     fallback = ""
     for interface in machine.interfaces:
         for text in interface.addresses:
@@ -67,10 +72,11 @@ def shared_network(
     gateway: str,
     allocations: Sequence[NodeAllocation],
     machines: Sequence[NodeRoutes],
-) -> Together:
-    """Returns all the requests that create the network.
+) -> AtomicSequence:
+    """Returns the sequence of requests that creates a swarm-scoped macvlan or ipvlan network: a config-only network on
+    each node, then the network itself.
 
-    ``request`` holds the name and the options common to all nodes.
+    ``request`` provides the name and the options common to all nodes.
     """
     hosts = {
         text.partition("/")[0]: machine.node
@@ -100,28 +106,30 @@ def shared_network(
         NetworkCreate(name=name, options=OptionSet.of(NetworkCreate.flags, swarm_flags)),
     )
     notes = [
-        f"A node and its own containers on {name} cannot reach each other; from all other machines it works.",
-        "Keep these addresses out of the DHCP of the LAN: Docker does not ask who has one.",
+        f"A node and its own containers on {name} cannot reach each other; all other hosts can reach them.",
+        "Exclude these addresses from the LAN's DHCP range: Docker does not check for conflicts.",
     ]
     if skipped:
         nodes = listing([f"{share.node} ({share.skip_reason})" for share in skipped])
-        notes.append(f"Not on {nodes}: tasks that land there are rejected until {source} is made there too.")
+        notes.append(f"Not on {nodes}: tasks scheduled there are rejected until {source} is created there too.")
     summary = PlanSummary(
         f"Create {driver} {name} on {plural(len(used), 'node')}",
         (
-            f"Containers join {subnet} itself, each with an address of its own; nothing that runs is touched.",
+            f"Containers join {subnet} directly, each with its own address; nothing that is running is affected.",
             *(
-                f"{s.node}: {s.parent} gives out {s.range}, {plural(s.range.num_addresses, 'address', 'addresses')}."
+                f"{s.node}: {s.parent} allocates {s.range}, {plural(s.range.num_addresses, 'address', 'addresses')}."
                 for s in used
             ),
-            f"Of these, each called {source}, {name} is made for the whole swarm.",
-            "If a step fails, those before it are undone.",
+            f"The swarm-scoped network {name} is created from the per-node networks named {source}.",
+            "If a step fails, the earlier steps are undone.",
         ),
         cautions=tuple(notes),
         facts=(
             ("use it", f"{command_line('docker service create --network', name)} …; there is no port to publish"),
-            ("undo", f"mark {name} and each {source} in Networks: one key removes them all"),
+            ("undo", f"mark {name} and each {source} in Networks, then remove them at once"),
             *(("later", render(configuration(replace(s, parent=s.parent or used[0].parent)))) for s in skipped),
         ),
     )
-    return Together(parts=parts, name=name, summary=summary, done=f"{name} made on {plural(len(used), 'node')}")
+    return AtomicSequence(
+        parts=parts, name=name, summary=summary, done=f"{name} created on {plural(len(used), 'node')}"
+    )

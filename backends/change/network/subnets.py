@@ -22,11 +22,11 @@ SWARM_POOL = ("10.0.0.0/8", 24)
 
 @dataclass(frozen=True, slots=True)
 class SubnetRoute:
-    """A route or interface of a node, from its routing table."""
+    """A subnet in a node's routing table."""
 
     subnet: str
     node: str
-    """Hostname."""
+    """The node's hostname."""
     interface: str = ""
     node_id: str = ""
     direct: bool = True
@@ -35,18 +35,18 @@ class SubnetRoute:
 
 @dataclass(frozen=True, slots=True)
 class UsedSubnet:
-    """A subnet in use, and its user."""
+    """A subnet, and the network or route that uses it."""
 
     subnet: Subnet
     used_by: str
-    """``network app``, ``the route of eth0 on worker-1``."""
+    """A description such as ``network app`` or ``the route of eth0 on worker-1``."""
     network: Network | None = None
     routes: tuple[SubnetRoute, ...] = ()
-    """The route on each node that has it; empty for a network."""
+    """The routes to this subnet in the nodes' routing tables; empty if the subnet is used by a Docker network."""
 
     @property
     def interface(self) -> str:
-        """The route's interface; empty for a network."""
+        """The route's interface; empty if the subnet is used by a Docker network."""
         return self.routes[0].interface if self.routes else ""
 
 
@@ -102,7 +102,9 @@ def overlapping(subnet: Subnet, others: Iterable[UsedSubnet]) -> tuple[UsedSubne
 
 
 def pools(snapshot: Snapshot, overlay: bool) -> tuple[tuple[str, int], ...]:
-    """Returns (pool, prefix length of the subnets allocated from it) pairs."""
+    """Returns the address pools from which Docker allocates subnets for overlay or bridge networks, as (pool, subnet
+    prefix length) pairs such as ``("10.0.0.0/8", 24)``.
+    """
     if overlay:
         swarm = snapshot.swarm
         bases = swarm.default_pools if swarm is not None and swarm.default_pools else (SWARM_POOL[0],)
@@ -126,7 +128,9 @@ def free_subnets(used: Sequence[UsedSubnet], ranges: Iterable[tuple[str, int]], 
 
 
 def _gaps(pool: Subnet, length: int, used: Sequence[Subnet]) -> Iterator[Subnet]:
-    """Yields a pool's free subnets in order. Jumps over used ranges, since a pool may hold millions of subnets."""
+    """Yields the free subnets with prefix length ``length`` in an address pool, in order. Skips each used range in one
+    step, since a pool may contain millions of subnets.
+    """
     size = 1 << (pool.max_prefixlen - length)
     at, end = int(pool.network_address), int(pool.broadcast_address)
     spans = sorted((int(u.network_address), int(u.broadcast_address)) for u in used if u.version == pool.version)

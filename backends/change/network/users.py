@@ -1,4 +1,4 @@
-"""The services, tasks and containers that use a network, and the impact of disconnecting each. Pure."""
+"""Finds the services, tasks and containers that use a network, and the impact of disconnecting each. Does no I/O."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ GATEWAY = "docker_gwbridge"
 
 
 class UsageKind(StrEnum):
-    """How something uses a network."""
+    """The way in which an object uses a network."""
 
     SERVICE = "service"
     TASK = "task"
@@ -36,30 +36,36 @@ class UsageKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NetworkUser:
-    """Something that uses a network."""
+    """A service, task, container or other user of a network."""
 
     kind: UsageKind
     name: str
     key: Key | None = None
-    """``None`` if it is not a Docker object."""
+    """Identifies the service, container or other Docker object that uses the network; ``None`` if there is no such
+    object.
+    """
     node_id: str = ""
     node: str = ""
-    """Hostname, or the node count for load balancers."""
+    """The node's hostname, or a count such as ``3 nodes`` if this entry stands for the network's load balancers on all
+    nodes.
+    """
     address: str = ""
-    """Without prefix length; ``10.0.9.2 vip`` for a service."""
+    """IP address without prefix length; ``10.0.9.2 vip`` for a service."""
     cost: str = ""
-    """The impact of disconnecting it; empty if it need not be disconnected."""
+    """The impact of disconnecting this object from the network; empty if it need not be disconnected."""
     line: str = ""
-    """The docker command that disconnects it; empty if there is none."""
+    """The docker command that disconnects this object from the network; empty if there is none."""
 
 
 def network_users(network: Network, snapshot: Snapshot) -> tuple[NetworkUser, ...]:
-    """Returns services by name, each followed by its tasks, then containers, leftovers and load balancers."""
+    """Returns the network's users: services sorted by name, each followed by its tasks, then containers, stale
+    endpoints and load balancers.
+    """
     return (*_services(network, snapshot), *_containers(network, snapshot), *_rest(network, snapshot))
 
 
 def summarize_users(users: Sequence[NetworkUser]) -> str:
-    """Returns ``2 services and 1 container``; empty if the network is unused."""
+    """Counts the objects that use a network, as in ``2 services and 1 container``; empty if it is unused."""
     counts = [
         plural(sum(h.kind is UsageKind.SERVICE for h in users), "service"),
         plural(sum(h.kind in (UsageKind.CONTAINER, UsageKind.STOPPED) for h in users), "container"),
@@ -71,8 +77,8 @@ def summarize_users(users: Sequence[NetworkUser]) -> str:
 
 
 def seen_from(snapshot: Snapshot, node_id: str) -> Snapshot:
-    """Returns the snapshot from the viewpoint of a node's engine, so that names resolve to that node's objects
-    first.
+    """Returns the snapshot as if it had been taken from the engine on ``node_id``, so that names resolve to that node's
+    objects first.
     """
     if node_id in ("", snapshot.node_id) or snapshot.engine is None:
         return snapshot
@@ -171,8 +177,10 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
         )
     for other in snapshot.networks.values():
         if network.config_only and other.config_from == network.name and other.node_id in ("", network.node_id):
-            where = snapshot.node_name(other.node_id)
-            yield NetworkUser(UsageKind.NETWORK, other.name, other.key, other.node_id, where, cost="remove it first")
+            node_name = snapshot.node_name(other.node_id)
+            yield NetworkUser(
+                UsageKind.NETWORK, other.name, other.key, other.node_id, node_name, cost="remove it first"
+            )
     if balancers:
         nodes = {b.node_id for b in balancers}
         short = " ".join(f".{_bare(b.ipv4).rpartition('.')[2]}" for b in balancers[:4] if b.ipv4)
@@ -180,13 +188,13 @@ def _rest(network: Network, snapshot: Snapshot) -> Iterator[NetworkUser]:
 
 
 def _is_stale(container_id: str, node_id: str, snapshot: Snapshot) -> bool:
-    """Checks whether an endpoint's container no longer exists, provided its node's containers were listed."""
+    """Returns whether an endpoint's container no longer exists; false if the node's containers have not been listed."""
     listed = (Kind.CONTAINER, node_id) in snapshot.listed_on
     return listed and container_id not in snapshot.containers and not container_id.startswith("lb-")
 
 
 def lost_connections(network: Network, snapshot: Snapshot) -> tuple[str, ...]:
-    """Describes the connections that would be lost without the network, one message each."""
+    """Describes which services could no longer reach each other without the network, one sentence per service."""
     index = relations(snapshot)
     lines = []
     for service in index.services_on(network):
@@ -198,7 +206,7 @@ def lost_connections(network: Network, snapshot: Snapshot) -> tuple[str, ...]:
         if only:
             lines.append(f"{service.name} reaches {listing(only, 4)} over this network only.")
     if network.ingress:
-        lines.append("Ports published through the routing mesh stop answering on every node.")
+        lines.append("Ports published through the routing mesh stop responding on every node.")
     return tuple(lines)
 
 

@@ -1,4 +1,4 @@
-"""The verbs of ``docker network``."""
+"""Registers each ``docker network`` subcommand with its check, compile, plan and undo functions."""
 
 from __future__ import annotations
 
@@ -27,7 +27,9 @@ def _node_of_container(request: NetworkConnect | NetworkDisconnect, snapshot: Sn
 
 
 def _node_of_networks(request: NetworkRemove, snapshot: Snapshot) -> str | None:
-    """Returns the node that has all the networks; empty for swarm networks."""
+    """Returns the ID of the node that has all the networks to remove; empty if they are swarm-scoped or on different
+    nodes.
+    """
     networks = [find_network(snapshot, name) for name in request.names]
     nodes = {network.node_id if network is not None and not network.is_swarm else "" for network in networks}
     return nodes.pop() if len(nodes) == 1 else ""
@@ -43,8 +45,10 @@ def _removes_local(request: NetworkRemove, snapshot: Snapshot) -> bool:
 
 
 def _is_connected(container: str, arguments: tuple[str, ...], snapshot: Snapshot) -> bool:
-    containers = [one for one in snapshot.containers.values() if one.name == container]
-    return not arguments or any(arguments[0] in (n.network, n.network_id) for one in containers for n in one.networks)
+    containers = [match for match in snapshot.containers.values() if match.name == container]
+    return not arguments or any(
+        arguments[0] in (n.network, n.network_id) for match in containers for n in match.networks
+    )
 
 
 VERBS = (

@@ -1,4 +1,4 @@
-"""Checks for ``docker node``: what the engine would reject, and what is risky."""
+"""Checks ``docker node`` commands for invalid and risky changes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.state.wording import listing
 
 
 def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Rejects the removal of labels that do not exist."""
+    """Checks ``docker node update``: the node and any labels to remove must exist."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         for key in request.options.values("label-rm"):
@@ -25,17 +25,17 @@ def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> It
 
 
 def promote(request: NodePromote, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Reports nodes that are already managers, or are down."""
+    """Checks ``docker node promote``: reports nodes that are unknown, already managers, or down."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         if is_manager(node):
             yield note(f"{node.name} is already a manager.", "NODE")
         elif node.state != "ready":
-            yield warning(f"{node.name} is {node.state}: it becomes a manager once it is back.", "NODE")
+            yield warning(f"{node.name} is {node.state}: it becomes a manager once it is up again.", "NODE")
 
 
 def demote(request: NodeDemote, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Reports nodes that are already workers."""
+    """Checks ``docker node demote``: reports nodes that are unknown or already workers."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         if not is_manager(node):
@@ -43,7 +43,7 @@ def demote(request: NodeDemote, snapshot: Snapshot, context: CheckContext) -> It
 
 
 def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """Rejects the removal of managers and of nodes that are up."""
+    """Checks ``docker node rm``: rejects managers, and nodes that are up unless ``--force`` is given."""
     yield from unknown(request.subjects, snapshot, Kind.NODE)
     for node in _nodes(request, snapshot):
         if is_manager(node):
@@ -54,7 +54,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, context: CheckContext) -> It
             yield error(message, "NODE", f"{command_line('docker node demote', node.name)} first")
         elif node.state == "ready" and not request.options.flag("force"):
             message = f"node {node.name} is not down and can't be removed"
-            yield error(message, "NODE", "docker swarm leave on it first, or --force")
+            yield error(message, "NODE", "run docker swarm leave on it first, or use --force")
 
 
 def _nodes(request: Request, snapshot: Snapshot) -> Iterator[Node]:

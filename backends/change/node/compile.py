@@ -14,7 +14,7 @@ from backends.change.steps import Recorder, name_segment
 
 
 async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``node update``."""
+    """Records the API calls for ``docker node update``."""
     options = request.options
 
     def edit(spec: Spec, name: str) -> bool:
@@ -25,7 +25,7 @@ async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironmen
         labels = {**(spec.get("Labels") or {}), **mapping(options.values("label-add"))}
         for key in options.values("label-rm"):
             if key not in labels:
-                raise refuse(f"key {key} doesn't exist in node's labels", "label-rm", "a label that the node has")
+                raise refuse(f"key {key} doesn't exist in node's labels", "label-rm", "use a label that the node has")
             del labels[key]
         spec["Labels"] = labels
         return True
@@ -34,7 +34,9 @@ async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironmen
 
 
 def set_role(role: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
-    """Returns the compile function of ``node promote`` or ``node demote``."""
+    """Returns the function that records the API calls for ``node promote`` (role ``manager``) or ``node demote``
+    (``worker``).
+    """
 
     def edit(spec: Spec, name: str) -> bool:
         changed = spec.get("Role") != role
@@ -45,7 +47,9 @@ def set_role(role: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], A
 
 
 async def _edit_nodes(names: Iterable[str], edit: Callable[[Spec, str], bool], recorder: Recorder) -> None:
-    """Reads, edits and writes each node's whole spec. A node that needs no change only gets a warning."""
+    """Fetches each node's spec, applies ``edit`` and records an API call that saves it. If ``edit`` returns false, a
+    warning that the node already has the role is recorded instead.
+    """
     for name in names:
         node = await recorder.get(f"/nodes/{name_segment('node', name)}")
         spec = copy.deepcopy(node.get("Spec") or {})

@@ -1,8 +1,8 @@
-"""Tasks that move, stop or wait when nodes are drained or removed."""
+"""Predicts which tasks move, stop or stay pending when nodes are drained or removed."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
 
@@ -12,6 +12,7 @@ from backends.change.predict.tasks import displaced, local_data, moves_away
 from backends.model import Kind, Node, Service, Snapshot, Task
 from backends.state.placement import placement, reserved
 from backends.state.relations import Relations, relations
+from backends.state.service_health import FAILURE_WINDOW
 from backends.state.wording import duration, listing, plural
 
 _GIB = 1 << 30
@@ -21,30 +22,38 @@ _MAX_START_TIME = 600.0
 
 @dataclass(frozen=True, slots=True)
 class DisplacedTasks:
-    """The tasks of one service on the node."""
+    """The tasks of one service on a drained node."""
 
     service: Service
     tasks: tuple[Task, ...]
     destinations: tuple[str, ...]
-    """Names of the nodes that could run them, least loaded first."""
+    """Names of the nodes that could run the tasks, least loaded first."""
     stop_only: bool = False
-    """True if they stop without replacement: the service is global or never restarts tasks."""
+    """True if the tasks stop without replacement, because the service is global or never restarts tasks."""
     pending_reason: str = ""
-    """Why no other node can run them."""
+    """The reason why no other node can run the tasks."""
     outage: str = ""
-    """Impact on the service's users, as a sentence fragment; empty if there is none."""
+    """Describes the service's downtime during the drain, such as ``it is down until the new task runs``; empty if the
+    service keeps running on other nodes.
+    """
     other_tasks: int = 0
-    """Number of its tasks on other nodes."""
+    """Number of the service's tasks on other nodes."""
     start_time: float | None = None
-    """Seconds from creation to running at the last task start; ``None`` if unknown."""
+    """Estimated seconds for a new task to start: the shortest time from creation to running among the service's running
+    tasks. ``None`` if unknown.
+    """
     volumes: tuple[str, ...] = ()
-    """Local volumes whose data stays behind."""
+    """Names of the local volumes whose data stays on the drained node."""
     binds: tuple[str, ...] = ()
-    """Host directories that they bind-mount."""
+    """Host directories that the tasks bind-mount."""
     ports: tuple[str, ...] = ()
     """Host-mode ports that move to another node."""
     unknown: str = ""
-    """Cluster volumes they need, whose availability per node only the swarm knows."""
+    """The cluster (CSI) volumes that the tasks need, as text for a warning. It is unknown which nodes can mount these
+    volumes, so the tasks may stay pending.
+    """
+    failing: bool = False
+    """True if the service's newest tasks failed, which makes ``start_time`` useless as an estimate."""
 
     @property
     def leaves_data(self) -> bool:
@@ -52,61 +61,69 @@ class DisplacedTasks:
 
     @property
     def stranded(self) -> bool:
-        """True if no other node can run them."""
+        """True if no other node can run the tasks."""
         return not self.stop_only and not self.destinations
 
     @property
     def downtime(self) -> str:
-        """``none``, ``~ 8 s`` or ``until a node fits``; ``-`` if nothing moves."""
+        """The estimated downtime: ``none``, ``~ 8 s``, ``unknown`` or ``until scheduled``; ``-`` if no task moves."""
         if self.stop_only:
             return "-"
         if self.other_tasks:
             return "none"
         if self.stranded:
-            return "until a node fits"
-        return f"~ {duration(self.start_time)}" if self.start_time is not None else "a start"
+            return "until scheduled"
+        if self.failing:
+            return "unknown"
+        return f"~ {duration(max(1.0, self.start_time))}" if self.start_time is not None else "startup time"
 
 
 @dataclass(frozen=True, slots=True)
 class Drain:
-    """Effects of a drain."""
+    """The predicted effects of draining one or more nodes."""
 
     nodes: tuple[Node, ...]
     moved: tuple[DisplacedTasks, ...]
     standalone: tuple[str, ...]
-    """Standalone containers, which keep running."""
+    """Names of the nodes' standalone containers, which a drain leaves running."""
     tasks_listed: bool = True
     memory: int = 0
     """Bytes of memory reserved by the tasks that move."""
     free: int = 0
-    """Bytes of unreserved memory on the nodes that could run some of them."""
+    """Bytes of unreserved memory on the nodes that could run some of the moving tasks."""
     full_networks: tuple[str, ...] = ()
     """Networks without enough free addresses for the tasks that move."""
 
     @property
     def message(self) -> str:
-        """The summary."""
+        """A summary of the drain's effects."""
         names = listing([node.name for node in self.nodes])
         going = [moved for moved in self.moved if not moved.stop_only]
         count, ending = (sum(len(m.tasks) for m in part) for part in (going, [m for m in self.moved if m.stop_only]))
         if not self.moved:
-            return f"No tasks run on {names}; none will be placed there."
+            return f"No tasks run on {names}; none will be scheduled there."
         all_global = all(m.service.mode.is_global for m in self.moved if m.stop_only)
         whose = "of global services" if all_global else "of services that are global or never restart"
-        also = f" {plural(ending, 'task')} {whose} only stop{'s' if ending == 1 else ''}." if ending else ""
+        also = (
+            f" {plural(ending, 'task')} {whose} stop{'s' if ending == 1 else ''} without a replacement."
+            if ending
+            else ""
+        )
         if not count:
             return f"No tasks move off {names}.{also}"
         it = "it" if count == 1 else "them"
         return f"The swarm stops {plural(count, 'task')} on {names} and starts {it} on other nodes.{also}"
 
     def warnings(self) -> Iterator[str]:
-        """Warnings, one sentence each."""
+        """Yields one sentence for each risk of the drain, such as tasks that would stay pending or data left behind."""
         for moved in self.moved:
             name = moved.service.name
             if moved.stranded:
                 pause = f"; {moved.outage}" if moved.outage else ""
                 yield f"{plural(len(moved.tasks), 'task')} of {name} would stay pending: {moved.pending_reason}{pause}."
-            for kind, sources in (("volume", moved.volumes), ("folder", moved.binds)):
+            elif moved.failing and not moved.other_tasks:
+                yield f"Recent tasks of {name} failed: it may not start on another node."
+            for kind, sources in (("volume", moved.volumes), ("directory", moved.binds)):
                 if sources and not moved.stop_only:
                     where = f" on {moved.destinations[0]}" if len(moved.destinations) == 1 else " elsewhere"
                     yield f"{name} uses the local {kind} {listing(sources)}. It does not move: it starts empty{where}."
@@ -119,19 +136,21 @@ class Drain:
         if self.full_networks:
             yield f"No free address in {listing(self.full_networks)}: its tasks could not start."
         if not self.tasks_listed:
-            yield "Tasks are not listed yet: what moves is unknown."
+            yield "Tasks are not loaded yet: it is unknown which ones move."
 
     def facts(self) -> Iterator[tuple[str, str]]:
-        """Yields (label, text) for memory and address capacity, and for standalone containers."""
+        """Yields (label, text) rows for the drain's plan: whether other nodes have enough memory, whether the networks
+        have enough addresses, and which containers stay.
+        """
         if any(not moved.stop_only for moved in self.moved):
             if self.memory:
-                yield "memory", f"{_gib(self.memory)} move; {_gib(self.free)} free on nodes that can take them"
+                yield "memory", f"{_gib(self.memory)} to move; {_gib(self.free)} free on eligible nodes"
             elif self.tasks_listed:
-                yield "memory", "no reservations: what they need is unknown"
+                yield "memory", "no reservations: memory needs are unknown"
             if not self.full_networks:
                 yield "addresses", "enough on every network"
         if self.standalone:
-            yield "stays", f"{listing(self.standalone)}: not in the swarm, keeps running"
+            yield "stays", f"{listing(self.standalone)}: standalone, keeps running"
 
     @property
     def leaves_data(self) -> bool:
@@ -143,7 +162,7 @@ def _gib(size: int) -> str:
 
 
 def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
-    """Predicts the effects of draining nodes, from the listed tasks."""
+    """Predicts what happens to the tasks in the snapshot if ``nodes`` are drained."""
     index = relations(snapshot)
     ids = {node.id for node in nodes}
     services = {task.service_id for id in ids for task in index.tasks_on(id)} & snapshot.services.keys()
@@ -169,7 +188,10 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
 
 
 def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:
-    """Returns the overlays that run out of addresses. A new task gets its address before the old one is released."""
+    """Returns the overlay networks that would run out of addresses.
+
+    A replacement task is allocated its address before the old task's address is released.
+    """
     needed: dict[str, int] = {}
     for moved in moving:
         for network in index.networks_of(moved.service):
@@ -185,7 +207,7 @@ def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[
 
 
 def _load(snapshot: Snapshot) -> dict[str, int]:
-    """Counts the tasks of each node, by name."""
+    """Returns the task count of each node, keyed by node name."""
     counts = {node.name: 0 for node in snapshot.nodes.values()}
     for task in snapshot.tasks.values():
         node = snapshot.nodes.get(task.node_id)
@@ -200,7 +222,7 @@ def _free(node: Node, snapshot: Snapshot) -> int:
 
 
 def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot with the nodes drained and their tasks removed, to test where those tasks fit."""
+    """Returns a snapshot in which the nodes are drained and their tasks removed, for simulating the rescheduling."""
     nodes = {
         id: msgspec.structs.replace(node, availability="drain") if id in ids else node
         for id, node in snapshot.nodes.items()
@@ -217,13 +239,13 @@ def _displaced_tasks(
     ports = tuple(f"{p.published}/{p.protocol}" for p in service.ports if p.mode == "host" and p.published)
     if not moves_away(service):
         return DisplacedTasks(service, tuple(tasks), (), True, volumes=volumes, binds=binds, ports=ports)
-    where = placement(service, without)
-    destinations = tuple(sorted((node.name for node in where.fitting), key=lambda name: (load.get(name, 0), name)))
+    eligible = placement(service, without)
+    destinations = tuple(sorted((node.name for node in eligible.fitting), key=lambda name: (load.get(name, 0), name)))
     live = [t for t in index.tasks_of(service.id) if t.state == "running" and t.desired_state == "running"]
     rest = sum(1 for task in live if task.node_id not in ids)
     starts = [t.since - t.created for t in live if t.since is not None and t.created is not None]
     start = min((s for s in starts if 0 <= s <= _MAX_START_TIME), default=None)
-    pending_reason = "" if destinations else where.summary
+    pending_reason = "" if destinations else eligible.summary
     outage = "" if rest else _describe_outage(start, bool(destinations))
     return DisplacedTasks(
         service,
@@ -237,13 +259,22 @@ def _displaced_tasks(
         volumes,
         binds,
         ports,
-        where.unknown,
+        eligible.unknown,
+        _is_failing(index.tasks_of(service.id), live, index.snapshot.taken),
     )
+
+
+def _is_failing(tasks: Iterable[Task], live: Sequence[Task], now: float) -> bool:
+    """Returns whether a service appears to be failing: one of its failed tasks was created recently, or after all its
+    running tasks (``live``).
+    """
+    since = min(now - FAILURE_WINDOW, max((task.created or 0.0 for task in live), default=now))
+    return any(task.failed and (task.created or 0.0) > since for task in tasks)
 
 
 def _describe_outage(start: float | None, fits: bool) -> str:
     if not fits:
-        return "it is down until a node can take it"
+        return "it is down until a node can run it"
     if start is None:
         return "it is down until the new task runs"
-    return f"it is down until the new task runs; its last start took {duration(start)}"
+    return f"it is down until the new task runs; its fastest start took {duration(start)}"

@@ -1,4 +1,6 @@
-"""Plans for ``docker node``, including the quorum guard and the effects of a drain."""
+"""Describes what each ``docker node`` command will do, including the effects of a drain, and refuses changes that would
+lose the quorum.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,7 @@ from backends.state.wording import listing
 
 
 def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``node update``."""
+    """Describes what ``docker node update`` will do to the node's role, availability and labels."""
     options, nodes = request.options, _nodes((request.name,), snapshot)
     name = nodes[0].name if nodes else request.name
     role, availability = options.text("role"), options.text("availability")
@@ -53,7 +55,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
 
 
 def _merge(first: PlanSummary, second: PlanSummary) -> PlanSummary:
-    """Merges the summaries of several flags."""
+    """Combines the descriptions of two changes to the same node, such as its role and its labels."""
     if not first.main:
         return second
     return replace(
@@ -68,10 +70,10 @@ def _merge(first: PlanSummary, second: PlanSummary) -> PlanSummary:
 
 def _availability_summary(availability: str, name: str, nodes: Sequence[Node], snapshot: Snapshot) -> PlanSummary:
     if availability == "pause":
-        message = f"Places no new tasks on {name}; running tasks stay."
+        message = f"Schedules no new tasks on {name}; running tasks stay."
         return PlanSummary(f"Pause {name}", (message,))
     if availability != "drain":
-        message = f"Allows new tasks on {name} again; running ones do not move there."
+        message = f"Allows new tasks on {name} again; running tasks are not rebalanced."
         return PlanSummary(f"Activate {name}", (message,))
     effects = drain(nodes, snapshot)
     kind = "a manager" if any(is_manager(node) for node in nodes) else "a worker"
@@ -86,7 +88,7 @@ def _availability_summary(availability: str, name: str, nodes: Sequence[Node], s
 
 
 def promote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
-    """``node promote``, and ``update --role manager``."""
+    """Describes the effect on the quorum of ``node promote`` or ``node update --role manager``."""
     nodes = [node for node in _nodes(names, snapshot) if not is_manager(node)]
     change = promoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a manager' if len(names) == 1 else 'managers'}."
@@ -94,7 +96,7 @@ def promote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
 
 
 def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
-    """``node demote``, and ``update --role worker``."""
+    """Describes the effect on the quorum of ``node demote`` or ``node update --role worker``."""
     nodes = [node for node in _nodes(names, snapshot) if is_manager(node)]
     change = demoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a worker' if len(names) == 1 else 'workers'}."
@@ -104,10 +106,10 @@ def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
 
 
 def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``node rm``."""
+    """Describes what ``docker node rm`` will do to the nodes' tasks and to the quorum."""
     nodes = _nodes(request.names, snapshot)
     names = _display_names(request.names, snapshot)
-    lines = [f"Removes {names} from the swarm; to come back it has to join again, with a token."]
+    lines = [f"Removes {names} from the swarm; it needs a join token to rejoin."]
     lines += [f"{node.name} is {node.state}." for node in nodes]
     effects = drain([node for node in nodes if node.state == "ready"], snapshot)
     managers = [node for node in nodes if is_manager(node)]
@@ -130,12 +132,12 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
 def _demotion_warnings(nodes: Sequence[Node], change: QuorumChange, snapshot: Snapshot) -> list[str]:
     warnings = []
     if any(node.id == snapshot.node_id for node in nodes):
-        warnings.append("This session is connected to it: the swarm can no longer be seen or changed from here.")
+        warnings.append("This session is connected to it: the swarm can no longer be viewed or managed from here.")
     return [*warnings, *leader_warning(nodes, change)]
 
 
 def leader_warning(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
-    """Warns that a new leader is elected, provided that a majority remains to elect one."""
+    """Returns a warning if one of ``nodes`` is the Raft leader and enough managers remain to elect another."""
     elected = change.after.has_quorum and any(node.is_leader for node in nodes)
     return ["It is the leader: another manager is elected."] if elected else []
 
@@ -143,7 +145,7 @@ def leader_warning(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
 def _role_summary(title: str, message: str, change: QuorumChange, cautions: Sequence[str]) -> PlanSummary:
     refusal = quorum_refusal(change)
     # A refusal already lists the safer alternatives.
-    advice = [] if refusal is not None else [f"{way[:1].upper()}{way[1:]}." for way in change.alternatives]
+    advice = [] if refusal is not None else [f"{step[:1].upper()}{step[1:]}." for step in change.alternatives]
     return PlanSummary(title, (message, change.message), refusal=refusal, quorum=change, cautions=(*cautions, *advice))
 
 
@@ -159,12 +161,12 @@ def _nodes(names: Sequence[str], snapshot: Snapshot) -> list[Node]:
 
 def _display_names(names: Sequence[str], snapshot: Snapshot) -> str:
     """Lists the nodes by host name, resolving IDs and ``self``."""
-    found = [find_node(snapshot, name) for name in names]
-    return listing([node.name if node is not None else name for node, name in zip(found, names, strict=True)])
+    nodes = [find_node(snapshot, name) for name in names]
+    return listing([node.name if node is not None else name for node, name in zip(nodes, names, strict=True)])
 
 
 def undo_update(request: NodeUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Restores role, availability and labels."""
+    """Returns the ``node update`` command that restores the node's previous role, availability and labels."""
     if not compiled.changed:
         return Undo()
     before, after = as_object(compiled.changed[0].before), as_object(compiled.changed[0].after)
@@ -176,18 +178,20 @@ def undo_update(request: NodeUpdate, compiled: Compiled, snapshot: Snapshot) -> 
     flags["label-add"] = [f"{key}={value}" for key, value in old_labels.items() if new_labels.get(key) != value]
     flags["label-rm"] = [key for key in new_labels if key not in old_labels]
     options = OptionSet.of(NodeUpdate.flags, {flag: values for flag, values in flags.items() if values})
-    note = "tasks do not come back by themselves" if after.get("Availability") == "drain" else ""
+    note = "tasks do not move back automatically" if after.get("Availability") == "drain" else ""
     return Undo(NodeUpdate(name=request.name, options=options), note)
 
 
 def undo_role(inverse: type[NodePromote | NodeDemote], compiled: Compiled) -> Undo:
-    """Restores the previous role of the nodes that changed."""
+    """Returns the ``inverse`` command (promote or demote) for the nodes whose role was changed."""
     names = tuple(target.name for target in compiled.changed)
     return Undo(inverse(names=names)) if names else Undo()
 
 
 def after_update(request: NodeUpdate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot after the update: drained and paused nodes accept no tasks."""
+    """Returns the snapshot with the node marked as drained or paused, if the update does that, so that later commands
+    are checked against the new availability.
+    """
     value, node = request.options.text("availability").lower(), find_node(snapshot, request.name)
     if node is None or value not in ("drain", "pause"):
         return snapshot

@@ -1,7 +1,7 @@
-"""How a change of managers affects the quorum.
+"""Calculates how manager changes affect the quorum.
 
 Raft needs more than half of N managers to be reachable, so N - (N // 2 + 1) may fail. A demoted or removed manager no
-longer counts towards N; one that is down or left by force still does.
+longer counts towards N. A manager that is down, or that left with ``--force``, still counts.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ from backends.state.wording import listing, plural
 
 
 @dataclass(frozen=True, slots=True)
-class Votes:
-    """Managers, and how many of them are reachable."""
+class ManagerCounts:
+    """How many managers the swarm has, and how many of them are reachable."""
 
     managers: int
     reachable: int
 
     @property
     def needed(self) -> int:
-        """Number of managers that must be reachable."""
+        """Number of managers that must be reachable for a quorum."""
         return self.managers // 2 + 1
 
     @property
@@ -41,27 +41,26 @@ class Votes:
             return "no manager"
         if not self.has_quorum:
             return f"{up}, {self.needed} needed: no quorum"
-        return f"{up}, {self.needed} needed, {'none' if not self.spare else self.spare} may fail"
+        return f"{up}, {self.needed} needed, can lose {self.spare or 'none'}"
 
 
 @dataclass(frozen=True, slots=True)
 class QuorumChange:
-    """The managers before and after a change."""
+    """The effect of a change, such as a demotion, on the swarm's quorum."""
 
-    before: Votes
-    after: Votes
+    before: ManagerCounts
+    after: ManagerCounts
     lost: bool
     """True if the quorum would be lost."""
     message: str
-    """The effect, for the plan."""
+    """Description of the effect, shown in the plan."""
     alternatives: tuple[str, ...] = ()
     """Safer alternatives, if the quorum is lost or weakened."""
 
 
-def votes(snapshot: Snapshot) -> Votes:
-    """Counts the managers in a snapshot."""
+def votes(snapshot: Snapshot) -> ManagerCounts:
     managers = [node for node in snapshot.nodes.values() if is_manager(node)]
-    return Votes(len(managers), sum(1 for node in managers if is_reachable(node)))
+    return ManagerCounts(len(managers), sum(1 for node in managers if is_reachable(node)))
 
 
 def is_manager(node: Node) -> bool:
@@ -77,22 +76,24 @@ def demoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
     """Returns the effect of demoting managers, which then no longer count towards the quorum."""
     going = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
-    after = Votes(before.managers - len(going), before.reachable - sum(map(is_reachable, going)))
+    after = ManagerCounts(before.managers - len(going), before.reachable - sum(map(is_reachable, going)))
     return _change(before, after, f"demoting {_names(going)}", _precautions(snapshot, going))
 
 
 def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Returns the effect of managers leaving by force or shutting down: they still count, but are unreachable."""
+    """Returns the effect of managers leaving with ``--force`` or shutting down. They become unreachable but still count
+    towards the total.
+    """
     going = [node for node in nodes if is_manager(node)]
     before = votes(snapshot)
     if len(going) >= before.managers:
-        after = Votes(0, 0)
+        after = ManagerCounts(0, 0)
     else:
-        after = Votes(before.managers, before.reachable - sum(map(is_reachable, going)))
+        after = ManagerCounts(before.managers, before.reachable - sum(map(is_reachable, going)))
     first = _precautions(snapshot, going)
     if after.managers and demoting(going, snapshot).after.has_quorum:
         command = command_line("docker node demote", *(node.name for node in going))
-        first = (f"demote it first, so that it leaves the count: {command}", *first)
+        first = (f"demote it first, so it no longer counts for quorum: {command}", *first)
     return _change(before, after, f"{_names(going)} leaving", first)
 
 
@@ -101,16 +102,16 @@ def promoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
     coming = [node for node in nodes if not is_manager(node)]
     before = votes(snapshot)
     up = sum(1 for node in coming if node.state == "ready")
-    after = Votes(before.managers + len(coming), before.reachable + up)
-    return _change(before, after, f"promoting {_names(coming)}", ("bring back nodes that are down first",))
+    after = ManagerCounts(before.managers + len(coming), before.reachable + up)
+    return _change(before, after, f"promoting {_names(coming)}", ("first bring back the nodes that are down",))
 
 
 def _names(nodes: list[Node]) -> str:
-    return listing([node.name for node in nodes]) or "nobody"
+    return listing([node.name for node in nodes]) or "no node"
 
 
 def _precautions(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
-    """Returns the steps that would make the change safe."""
+    """Suggests how to keep the quorum before the managers in ``going`` leave, such as promoting a worker first."""
     leaving = {node.id for node in going}
     others = [n for n in snapshot.nodes.values() if n.id not in leaving]
     workers = sorted(n.name for n in others if not is_manager(n) and n.state == "ready")
@@ -125,10 +126,10 @@ def _precautions(snapshot: Snapshot, going: Iterable[Node]) -> tuple[str, ...]:
     return tuple(steps)
 
 
-def _change(before: Votes, after: Votes, action: str, precautions: tuple[str, ...]) -> QuorumChange:
+def _change(before: ManagerCounts, after: ManagerCounts, action: str, precautions: tuple[str, ...]) -> QuorumChange:
     lost = before.has_quorum and not after.has_quorum
     if after.managers == 0:
-        message = f"No manager would be left after {action}: the swarm would be gone."
+        message = f"No manager would be left after {action}: the swarm would be lost."
     elif lost:
         message = (
             f"The swarm would lose its quorum by {action}: {after}. Tasks keep running, but nothing can be changed."
@@ -140,7 +141,9 @@ def _change(before: Votes, after: Votes, action: str, precautions: tuple[str, ..
     return QuorumChange(before, after, lost, message, _alternatives(before, after, lost, precautions))
 
 
-def _alternatives(before: Votes, after: Votes, lost: bool, precautions: tuple[str, ...]) -> tuple[str, ...]:
+def _alternatives(
+    before: ManagerCounts, after: ManagerCounts, lost: bool, precautions: tuple[str, ...]
+) -> tuple[str, ...]:
     if lost or after.managers == 0:
         return precautions
     if after.managers % 2 == 0 and after.managers != before.managers:

@@ -1,4 +1,4 @@
-"""The verbs of ``docker node``."""
+"""Registers each ``docker node`` subcommand with its check, compile, plan and undo functions."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ _TASKS = frozenset({Kind.TASK})
 
 def _updated(request: NodeUpdate, compiled: Compiled) -> str:
     availability = "" if "role" in request.options else request.options.text("availability").lower()
-    return {"drain": "drained", "pause": "paused", "active": "takes tasks again"}.get(availability, "updated")
+    return {"drain": "drained", "pause": "paused", "active": "activated"}.get(availability, "updated")
 
 
 def _with_role(role: str) -> Callable[[str, tuple[str, ...], Snapshot], bool]:
-    """Returns a completion filter for nodes with that role."""
+    """Returns a predicate that limits the completion of node names to nodes with ``role``."""
     return lambda name, _, snapshot: any(
         node.role == role for node in snapshot.nodes.values() if name in (node.hostname, node.id)
     )

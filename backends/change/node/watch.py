@@ -12,7 +12,7 @@ from backends.state.wording import plural
 
 @dataclass(frozen=True, slots=True)
 class NodeWatch:
-    """The target state of a node."""
+    """The state to wait for after a node update: drained, or in a new role."""
 
     node_id: str
     name: str
@@ -25,14 +25,14 @@ class NodeWatch:
 
 
 def evaluate_node(watch: NodeWatch, snapshot: Snapshot) -> Convergence:
-    """Evaluates the progress of a node change against a snapshot."""
+    """Returns whether a node has reached the state in ``watch``, with a progress message."""
     if watch.role == "worker" and watch.node_id == snapshot.node_id and snapshot.manager_problem:
-        return Convergence(ConvergenceState.CONVERGED, f"{watch.name} is a worker: the swarm cannot be seen from it.")
+        return Convergence(ConvergenceState.CONVERGED, f"{watch.name} is a worker: it cannot list swarm objects.")
     node = snapshot.nodes.get(watch.node_id)
     if node is None:
-        return Convergence(ConvergenceState.GONE, f"{watch.name} is gone.")
+        return Convergence(ConvergenceState.GONE, f"{watch.name} no longer exists.")
     if node.version <= watch.version:
-        return Convergence(ConvergenceState.WORKING, f"Waiting for the change of {watch.name}.")
+        return Convergence(ConvergenceState.WORKING, f"Waiting for {watch.name} to update.")
     if watch.role:
         return _role(watch, node)
     return _drained(watch, node, snapshot)
@@ -57,4 +57,4 @@ def _drained(watch: NodeWatch, node: Node, snapshot: Snapshot) -> Convergence:
     tasks = [t for t in relations(snapshot).tasks_on(node.id) if not t.is_over]
     if tasks:
         return Convergence(ConvergenceState.WORKING, f"{plural(len(tasks), 'task')} left on {node.name}.")
-    return Convergence(ConvergenceState.CONVERGED, f"{node.name} is empty.")
+    return Convergence(ConvergenceState.CONVERGED, f"{node.name} has no tasks left.")

@@ -1,1 +1,1 @@
-"""Predictions: what each API write of a plan will do, and the risk level that follows from it."""
+"""Predicts what each API call in a plan will create, stop or remove, and derives the plan's risk level from that."""

@@ -1,4 +1,6 @@
-"""Predicts whether replacement tasks can be scheduled: reservations, host ports, replicas per node. Pure."""
+"""Predicts whether replacement tasks can be scheduled, given reservations, host ports and the limit on replicas per
+node. Does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,10 @@ _RESOURCES = (
 
 
 def _without(task_ids: Collection[str], snapshot: Snapshot) -> Snapshot:
-    """Removes tasks from a snapshot. A prediction has loaded all tasks with reservations, so tasks count as listed."""
+    """Returns the snapshot with the given tasks removed, for simulating the scheduler after they stop.
+
+    The result is marked as having a complete task list, because all tasks with reservations were fetched earlier.
+    """
     tasks = {id: task for id, task in snapshot.tasks.items() if id not in task_ids}
     return replace(snapshot, tasks=tasks, listed={Kind.TASK: 0.0, **snapshot.listed})
 
@@ -34,12 +39,15 @@ def needs_room(service: Service) -> bool:
 
 
 def is_too_small(node: Node, resources: Resources) -> bool:
-    """Whether a reservation exceeds the node's total capacity."""
+    """Returns whether a task's CPU or memory reservation exceeds the node's total capacity."""
     return any(amount(resources) > size(node) for amount, size in _RESOURCES)
 
 
 def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Service, int, set[str]]]:
-    """Yields (service, pending count, node IDs) for pending tasks that fit once the ``ended`` tasks have stopped."""
+    """Finds pending tasks that can be scheduled once the ``ended`` tasks have stopped.
+
+    Yields (service, number of pending tasks, IDs of the nodes with room for them).
+    """
     waiting: dict[str, list[str]] = {}
     for task in snapshot.tasks.values():
         if task.state == "pending" and task.desired_state not in ("shutdown", "remove") and task.id not in ended:
@@ -56,7 +64,10 @@ def competitors(ended: Collection[str], snapshot: Snapshot) -> Iterator[tuple[Se
 
 
 def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot: Snapshot) -> list[PredictedEffect]:
-    """Adjusts the effects on one service for replacement tasks that stay pending. ``service`` has the new spec."""
+    """Corrects the predicted effects of a service update for replacement tasks that no node has capacity for.
+
+    Such a task stays pending or, with ``start-first``, stalls the update. ``service`` must have the new spec.
+    """
     start_first = any(map(_starts_first, effects))
     # With stop-first, nothing is lost where a pending task follows a pending one.
     placed = {task.id: task for task in relations(snapshot).tasks_of(service.id) if task.holds_resources or start_first}
@@ -70,19 +81,19 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
     rivals = [each for each in competitors({*freed, *replaced}, snapshot) if each[0].id != service.id]
     rivals = rivals if needs_room(service) else []
     contested = {node_id for _, _, nodes in rivals for node_id in nodes}
-    doubt = f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may take the room"
+    doubt = f"a pending task of {listing([rival.name for rival, _, _ in rivals], 3)} may use up the capacity"
     snapshot = _without(freed, snapshot)
-    where = placement(service, snapshot)
+    eligible = placement(service, snapshot)
     stuck: set[str] = set()
     doubtful: Sequence[str] = ()
-    reason = where.summary
+    reason = eligible.summary
     if service.mode is Mode.GLOBAL:
-        unfit = {verdict.node.id: verdict for verdict in where.nodes if not verdict.fits}
+        unfit = {verdict.node.id: verdict for verdict in eligible.nodes if not verdict.fits}
         stuck = {id for id in replaced if placed[id].node_id in unfit}
         doubtful = [id for id in replaced if placed[id].node_id in contested and id not in stuck and not start_first]
         nodes = (unfit[placed[id].node_id] for id in replaced if id in stuck)
         reason = next((f"{verdict.node.name}: {', '.join(verdict.reasons)}" for verdict in nodes), "")
-    elif not where.fitting:
+    elif not eligible.fitting:
         stuck = set(replaced)
     else:
         uncontested = replace(snapshot, nodes={id: n for id, n in snapshot.nodes.items() if id not in contested})
@@ -93,7 +104,7 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
             needed = min(needed, 1 + sum(not _makes_room(placed[id], service, uncontested) for id in replaced))
         if more is not None and more - added < needed:
             doubtful = replaced[max(0, more - added) :]
-            doubt = doubt if rivals else f"there is room for {more} of {len(replaced) + added} tasks"
+            doubt = doubt if rivals else f"there is capacity for {more} of {len(replaced) + added} tasks"
     if start_first:
         if not stuck and not doubtful:
             return list(effects)
@@ -108,7 +119,11 @@ def with_capacity(effects: Sequence[PredictedEffect], service: Service, snapshot
 
 
 def may_stay_pending(effects: Iterable[PredictedEffect], reason: str) -> Iterator[PredictedEffect]:
-    """Marks tasks that stop in any case as possibly evicted: the scheduler decides which replacements stay pending."""
+    """Yields a "may stay pending" warning effect (an uncertain ``EVICT``) for each task in ``effects`` that is stopped
+    before its replacement starts.
+
+    Used when capacity is short but it is unknown which replacements the scheduler will leave pending.
+    """
     for effect in effects:
         if effect.action in (Action.REPLACE, Action.MOVE) and not _starts_first(effect):
             yield replace(effect, action=Action.EVICT, certain=False, note=reason)
@@ -119,7 +134,7 @@ def _starts_first(effect: PredictedEffect) -> bool:
 
 
 def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
-    """Whether a task of the new spec fits in the place of an old one."""
+    """Returns whether stopping ``old`` leaves room on its node for a task with the new spec."""
     node, wants = snapshot.nodes.get(old.node_id), service.resources
     has = old.resources or snapshot.services.get(old.service_id, service).resources
     generic = all(generic_of(kind)(has) >= count for kind, count in wants.reserve_generic)
@@ -130,9 +145,10 @@ def _makes_room(old: Task, service: Service, snapshot: Snapshot) -> bool:
 def contended(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields the replacement tasks that may stay pending because other new tasks of the plan are scheduled first.
+    """Yields effects for replacement tasks that may stay pending because other tasks started by the same change take
+    the capacity first.
 
-    ``services`` (by name) and the snapshot's nodes reflect the state after the plan.
+    ``services`` (by name) and the snapshot's nodes reflect the state after the change.
     """
     new: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
@@ -157,24 +173,29 @@ def contended(
         if more is not None and more < counts[name]:
             moved = [effect for effect in own if effect.action is Action.MOVE]
             yield from may_stay_pending(
-                moved[more - counts[name] :], f"there is room for {more} of {counts[name]} tasks"
+                moved[more - counts[name] :], f"there is capacity for {more} of {counts[name]} tasks"
             )
         for (amount, _), left in zip(_RESOURCES, free, strict=True):
             demand = {other: amount(services[other].resources) * counts[other] for other in rivals}
             spare = _spare([left[id] for id in nodes[name]], amount(service.resources), counts[name], service)
             if rivals and name not in warned and spare < sum(demand.values()):
                 names = listing([other for other in rivals if demand[other]], 3)
-                yield from may_stay_pending(own, f"new tasks of {names} may take the room")
+                yield from may_stay_pending(own, f"new tasks of {names} may use up the capacity")
                 break
 
 
 def _spare(free: Sequence[int], wanted: int, count: int, service: Service) -> float:
-    """How much of a resource others can take, wherever they take it, and still leave room for ``count`` tasks."""
+    """Returns how much CPU or memory other services can reserve while still leaving room for ``count`` tasks that each
+    need ``wanted``.
+
+    ``free`` has the unreserved amount on each eligible node.
+    """
     if not wanted or not free:
         return float("inf")
     if service.mode.is_global:
         return min(free) - wanted
     surplus = max(0, sum(amount // wanted for amount in free) - count)
-    # The first place on a node is lost with its remainder, each further one with a whole reservation.
+    # In the worst case, a node loses room for its first task once its remainder is used up, and for each further task
+    # with one whole reservation.
     remainders = sorted(amount % wanted for amount in free)[: surplus + 1]
     return sum(remainders) + (surplus + 1 - len(remainders)) * wanted

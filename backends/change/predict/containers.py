@@ -1,4 +1,4 @@
-"""Effects of the writes to ``/containers``."""
+"""Predicts the effects of API calls that create, start, stop, change or remove containers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.model.container import TASK_LABEL
 
 
 async def created(name: str, body: Spec, inspector: Inspector) -> list[PredictedEffect]:
-    """A new container, with the volumes that the engine creates for it."""
+    """Returns the effects of creating a container, including the volumes that the engine creates for it."""
     node, host = inspector.snapshot.node_name(inspector.snapshot.node_id), as_object(body.get("HostConfig"))
     mounts = mounts_of(host)
     effects = [PredictedEffect(Action.CREATE, "container", name, node=node)]
@@ -34,7 +34,11 @@ async def created(name: str, body: Spec, inspector: Inspector) -> list[Predicted
 def action_effects(
     act: str, params: Mapping[str, str], body: Spec, details: Spec, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Yields the effects of ``POST /containers/ID/ACT`` on an inspected container. ``DELETE`` is the act ``remove``."""
+    """Yields the predicted effects of an action on an existing container.
+
+    ``act`` is the last segment of ``POST /containers/ID/…``, such as ``stop``, or ``remove`` for a ``DELETE``.
+    ``details`` is the container's ``docker inspect`` output.
+    """
     name, id = str(details.get("Name", "")).removeprefix("/"), str(details.get("Id", ""))
     host, running = as_object(details.get("HostConfig")), bool(nested(details, "State", "Running"))
     task_id = str(nested(details, "Config", "Labels", TASK_LABEL) or "")

@@ -1,4 +1,4 @@
-"""A predicted effect, and the one rule that derives a plan's risk level from its effects."""
+"""Predicted effects, and the rule that derives a plan's risk level from them."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ class Danger(IntEnum):
     """Risk level of a change, which decides how it is confirmed."""
 
     NONE = 0
-    """Only adds, or changes something that does not affect tasks."""
+    """The change only adds something, or does not affect running tasks."""
     STOPS = 1
-    """Stops or restarts something."""
+    """The change stops or restarts something."""
     LOSES = 2
-    """May lose data, a whole service, or the quorum."""
+    """The change may lose data, a whole service, or the quorum."""
 
 
 class Action(StrEnum):
@@ -31,29 +31,30 @@ class Action(StrEnum):
     STOP = "stop"
     RESTART = "restart"
     REPLACE = "replace"
-    """A new task takes the slot, on any node that fits."""
+    """A new task replaces the old one in its slot, on any suitable node."""
     MOVE = "move"
-    """A new task takes the slot on another node."""
+    """A new task replaces the old one in its slot, on a different node."""
     EVICT = "evict"
-    """The task has to leave its node, and its replacement stays pending.
+    """The task is stopped, and its replacement stays pending because no node can run it.
 
-    If the task could have stayed, ``note`` gives the reason.
+    If the old node still meets the task's constraints, ``note`` explains why the replacement cannot run there.
     """
     RENEW = "renew"
     """A pending task is rejected, and another pending one takes its place."""
     OVERCOMMIT = "overcommit"
-    """Reservations exceed the node's capacity, so tasks of ``owner`` may be rejected.
+    """The reservations on a node exceed its capacity, so the swarm may reject tasks of the service in
+    ``PredictedEffect.owner``.
 
-    ``note`` names the services whose reservations the scheduler does not count.
+    ``PredictedEffect.note`` names the services whose reservations the scheduler overlooks when it places tasks.
     """
     ABANDON = "abandon"
-    """A local volume or bind mount stays on the node that its task leaves."""
+    """A task leaves its node, and a local volume or bind mount stays behind."""
     UNMOUNT = "unmount"
-    """A service no longer mounts a named volume that it wrote to."""
+    """A service no longer mounts a named volume that it had mounted read-write."""
     STALL = "stall"
-    """A start-first update finds no node for its new tasks, and waits."""
+    """A start-first update is blocked because no node can run its new tasks."""
     KEEP = "keep"
-    """The engine will refuse a removal; ``note`` says who uses the object."""
+    """The engine will refuse to remove the object because it is in use; ``PredictedEffect.note`` says by what."""
     PAUSE = "pause"
     UNPAUSE = "unpause"
     SIGNAL = "signal"
@@ -68,50 +69,51 @@ class Action(StrEnum):
     DEMOTE = "demote"
     ROTATE = "rotate"
     WEAKEN = "weaken"
-    """The quorum can no longer tolerate a manager failure."""
+    """The swarm can no longer tolerate the failure of a manager."""
     REVERT = "revert"
-    """A change that was rolled back is applied again."""
+    """A service is rolled back a second time, which reapplies the update that was rolled back."""
     UNKNOWN = "unknown"
-    """Could not be determined; ``note`` says why."""
+    """The effect could not be determined; ``note`` gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class PredictedEffect:
-    """One thing that a write does to one object."""
+    """One predicted consequence of an API call, such as a task that stops or a volume that is deleted."""
 
     action: Action
     kind: str
     """``service``, ``task``, ``container``, ``volume``, ``image`` and so on."""
     name: str = ""
-    """Empty where the engine chooses it, or where it could not be read."""
+    """The object's name; empty if the engine chooses it or it could not be fetched."""
     id: str = ""
     node: str = ""
-    """Host name; empty for objects of the whole swarm, and where the scheduler decides."""
+    """Hostname; empty for swarm-scoped objects, or if the scheduler chooses the node."""
     owner: str = ""
-    """The service of a task; the task, service or container that mounts a volume."""
+    """For a task, its service. For a volume, the task, service or container that mounts it."""
     path: str = ""
     """Where a volume is mounted."""
     fields: tuple[str, ...] = ()
-    """Changed fields, as dotted paths of the Engine API. Never their values, which may be secrets."""
+    """Changed fields, as dotted paths of the Engine API. Values are omitted because they may be secrets."""
     count: int = 1
     certain: bool = True
     delayed: bool = False
-    """True where the container and its anonymous volumes stay until the task leaves the task history."""
+    """True if the task's container and anonymous volumes are not deleted at once, but when the task drops out of the
+    swarm's task history.
+    """
     recoverable: bool = False
-    """True for a removed object that can be recreated, or that only uses disk space."""
+    """True for a removed object that can be recreated, or whose removal only frees disk space."""
     missing: bool = False
-    """True for the forced removal of an object that does not exist."""
+    """True if the object to remove does not exist, which ``--force`` ignores."""
     resumed: bool = False
-    """True where it is part of an earlier update that has been waiting for a node."""
+    """True if the effect comes from an earlier service update that was waiting for a free node and may now continue."""
     note: str = ""
     container: str = ""
-    """ID of the container that is discarded with its anonymous volumes."""
+    """ID of the container that this effect removes together with its anonymous volumes; empty if there is none."""
     rollout: RolloutConfig | None = None
-    """For a task replaced by an update or rollback: the rollout settings of its new spec, if any."""
+    """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
 
     @property
     def danger(self) -> Danger:
-        """The risk level of this effect."""
         if self.action is Action.REMOVE:
             if self.kind == "task":  # an entry of the task history; its volumes are effects of their own
                 return Danger.NONE
@@ -128,15 +130,15 @@ class PredictedEffect:
 
     @property
     def starts_task(self) -> bool:
-        """Whether a task of ``owner`` may start."""
+        """Whether this effect may start a task of the service ``owner``."""
         return self.kind == "task" and self.action in (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
     def as_missing(self) -> PredictedEffect:
-        """This removal, for an object that does not exist."""
+        """Returns a copy of this effect, noting that the object to be removed does not exist in the first place."""
         return replace(self, missing=True, certain=False, note="it does not exist")
 
     def as_json(self) -> dict[str, Json]:
-        """The effect as ``plan --json`` prints it."""
+        """Returns the effect in the format of ``plan --json``."""
         return {
             "action": self.action.value,
             "kind": self.kind,
@@ -166,12 +168,14 @@ _ADDING = frozenset(
 
 
 def danger_of(effects: Iterable[PredictedEffect]) -> Danger:
-    """The risk level of a plan: that of its worst effect."""
+    """Returns the highest risk level among the effects."""
     return max((effect.danger for effect in effects), default=Danger.NONE)
 
 
 def changed_fields(before: Json, after: Json, prefix: str = "") -> tuple[str, ...]:
-    """Dotted paths at which two JSON values differ. A list is one value; a missing object is an empty one."""
+    """Returns the dotted paths at which two JSON values differ. Lists are compared as a whole, and a missing object is
+    treated as empty.
+    """
     if not all(value is None or isinstance(value, dict) for value in (before, after)):
         return () if before == after else (prefix,)
     old, new = (value if isinstance(value, dict) else {} for value in (before, after))

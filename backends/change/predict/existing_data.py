@@ -1,6 +1,6 @@
-"""Named local volumes that exist before a service's tasks use them.
+"""Predicts when a service's tasks may start without the data in existing named local volumes.
 
-The scheduler does not look at volumes: on a node that lacks one, the engine creates it empty.
+The scheduler ignores volumes: on a node that lacks one, the engine creates an empty volume.
 """
 
 from __future__ import annotations
@@ -21,7 +21,11 @@ from backends.state.wording import listing
 async def with_missed_data(
     service: Service, effects: list[PredictedEffect], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """Adds the data that a service's new tasks may start without. Results from the nodes replace assumptions."""
+    """Returns ``effects`` plus a warning for each named volume whose data a service's new tasks may miss by starting on
+    another node.
+
+    The warnings come from querying the nodes, so they replace any entry in ``effects`` about the same volume.
+    """
     if not service.mounts:
         return effects
     effects = [*effects, *data_of_pending(service, snapshot)]
@@ -40,8 +44,11 @@ async def with_missed_data(
 async def _missed_data(
     service: Service, in_use: Collection[str], snapshot: Snapshot, inspector: Inspector
 ) -> list[PredictedEffect]:
-    """The data that new tasks of a service may start without. ``in_use`` are the volumes that it runs with now. Other
-    nodes are queried only if a volume is in question."""
+    """Returns effects for the named volumes whose data a service's new tasks may miss by starting on another node.
+
+    The volumes in ``in_use``, which the service already mounts, are skipped. Other nodes are queried only if a volume
+    may be affected.
+    """
     eligible = {node.id for node in eligible_nodes(service, snapshot)}
     # Even if the mount requests a network share: an existing local volume of that name keeps its settings.
     sources = {mount.source for mount in service.mounts if mount.type == "volume" and mount.driver in ("", "local")}
@@ -68,13 +75,16 @@ async def _missed_data(
             certain = not eligible & (holders | unreadable)
             effects += [replace(effect, node=node, certain=certain, note=note) for node in nodes]
         elif not current and not is_global and in_doubt:
-            note = f"{listing(sorted(map(snapshot.node_name, unreadable)))} cannot be read"
+            note = f"{listing(sorted(map(snapshot.node_name, unreadable)))} cannot be queried"
             effects.append(replace(effect, action=Action.CREATE, certain=False, note=note))
     return effects
 
 
 async def _task_nodes(name: str, snapshot: Snapshot, inspector: Inspector) -> tuple[set[str], set[str]]:
-    """The nodes of running tasks that mount a volume, and of past ones. The manager knows them for every node."""
+    """Returns the IDs of the nodes where running tasks mount the volume ``name``, and of those where past tasks did.
+
+    Only the manager is queried, so this also covers unreachable nodes.
+    """
     running, past = set[str](), set[str]()
     for service in snapshot.services.values():
         if not any((mount.type, mount.source) == ("volume", name) for mount in service.mounts):

@@ -1,4 +1,4 @@
-"""Networks, secrets and configs of a stack that others use: the engine refuses to remove them."""
+"""Detects networks, secrets and configs that are in use outside their stack, which the engine refuses to remove."""
 
 from __future__ import annotations
 
@@ -15,7 +15,11 @@ from backends.state.wording import listing
 
 
 async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:
-    """Turns a removal into ``keep`` where a service outside ``stacks``, or a container on any node, uses the object."""
+    """Returns the predicted removal of a network, secret or config, changed to ``Action.KEEP`` if the engine will
+    refuse it.
+
+    The engine refuses if a service outside ``stacks``, or a container on any node, uses the object.
+    """
     if effect.action is not Action.REMOVE or effect.kind not in (Kind.NETWORK, Kind.SECRET, Kind.CONFIG):
         return effect
     snapshot = inspector.snapshot

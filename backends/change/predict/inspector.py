@@ -1,4 +1,4 @@
-"""The reads that a prediction needs beyond the snapshot."""
+"""Fetches the data that is needed to predict a change's effects but is not in the snapshot."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from backends.errors import ApiError, BackendError, NotFound, Unreachable
 from backends.model import Snapshot, Volume
 
 EngineOf = Callable[[str], Awaitable[Lookup]]
-"""Connects to the engine of a node, by ID. Raises ``BackendError``."""
+"""A function that connects to a node's engine, given the node ID. Raises ``BackendError``."""
 OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
-"""Lists the tasks of other services that a change may affect. Raises ``BackendError``."""
+"""A function that adds to a snapshot the tasks of other services that a change may affect. Raises ``BackendError``."""
 #: Seconds that a plan waits for another node. After that its volumes are derived from the spec and the image.
 NODE_TIMEOUT = 5.0
 
 
 class Inspector:
-    """Reads from a plan's engine and from other nodes, caching each response."""
+    """Sends read-only queries to the target engine and other nodes while a change is planned; caches responses."""
 
     def __init__(
         self,
@@ -33,16 +33,16 @@ class Inspector:
         self.snapshot, self.engine, self._engine_of, self._other_tasks = snapshot, engine, engine_of, other_tasks
         self._responses: dict[tuple[str, str], Any] = {}
         self._unreadable: set[str] = set()
-        """Nodes whose volumes could not be listed; a plan waits for each only once."""
+        """Nodes whose volumes could not be listed. They are not queried again, to avoid repeated timeouts."""
         self._timed_out: set[str] = set()
 
     async def read_other_tasks(self) -> None:
-        """Adds the tasks of other services to the snapshot."""
+        """Adds to the snapshot the tasks of services that the change does not target but may affect."""
         if self._other_tasks is not None:
             self.snapshot = await self._other_tasks(self.snapshot)
 
     async def read_volumes(self, node_ids: Collection[str]) -> set[str]:
-        """Puts the current volumes of these nodes into the snapshot. Returns the nodes that cannot be read."""
+        """Adds the current volumes of these nodes to the snapshot. Returns the nodes that could not be queried."""
         listings = dict(zip(node_ids, await asyncio.gather(*map(self.volumes, node_ids)), strict=True))
         volumes = [volume for volume in self.snapshot.volumes.values() if listings.get(volume.node_id) is None]
         volumes += [
@@ -55,7 +55,7 @@ class Inspector:
         return {id for id, listed in listings.items() if listed is None}
 
     async def read(self, path: str, node_id: str = "") -> Any:
-        """The response to a GET, ``None`` for a missing object. Raises ``BackendError``."""
+        """Returns the response to a ``GET``, or ``None`` if the object does not exist. Raises ``BackendError``."""
         key = ("" if node_id == self.snapshot.node_id else node_id, path)
         if key not in self._responses:
             try:
@@ -76,12 +76,14 @@ class Inspector:
             raise Unreachable("The node did not respond in time.") from None
 
     async def objects(self, path: str, node_id: str = "") -> list[Spec]:
-        """Returns the items of a list response. Raises ``BackendError``."""
+        """Sends a ``GET`` that returns a list, and returns its items; empty if the path is not found. Raises
+        ``BackendError``.
+        """
         response = await self.read(path, node_id)
         return [as_object(member) for member in response] if isinstance(response, list) else []
 
     async def image_volumes(self, reference: str) -> tuple[str, ...] | None:
-        """The paths of an image's ``VOLUME`` instructions; ``None`` where this engine does not have the image."""
+        """Returns the paths of an image's ``VOLUME`` instructions, or ``None`` if this engine lacks the image."""
         try:
             image = await self.read(f"/images/{image_segments(reference)}/json")
         except ApiError:  # no valid reference
@@ -89,7 +91,7 @@ class Inspector:
         return tuple(as_object(nested(image, "Config", "Volumes"))) if image else None
 
     async def volumes(self, node_id: str) -> dict[str, Spec] | None:
-        """The volumes of a node by name; ``None`` where that node cannot be read."""
+        """Returns a node's volumes by name, or ``None`` if the node cannot be queried."""
         if node_id not in self._unreadable:
             try:
                 listed = nested(await self.read("/volumes", node_id), "Volumes") or ()
@@ -99,7 +101,7 @@ class Inspector:
         return None
 
     async def try_objects(self, path: str, node_id: str) -> list[Spec] | None:
-        """Like ``objects``, but returns ``None`` if the node cannot be read."""
+        """Like ``objects``, but returns ``None`` if the node cannot be queried."""
         try:
             return await self.objects(path, node_id)
         except BackendError:

@@ -1,9 +1,11 @@
-"""Side effects of a change on tasks that it does not target. Pure.
+"""Predicts the side effects of a change on tasks that it does not target. Does no I/O.
 
-Pending tasks start when reservations or host ports are freed. Also, whenever the swarm writes a node, its constraint
-enforcer (swarmkit, ``manager/orchestrator/constraintenforcer``) rejects tasks there that violate their constraints or
-exceed the node's resources. It counts more reservations than the scheduler does: also those of pending global tasks,
-and before Docker 29.6 those of completed jobs. It iterates by task ID, so it may reject running tasks.
+Pending tasks start when reservations or host ports are freed.
+
+Also, whenever the swarm updates a node object, its constraint enforcer (swarmkit,
+``manager/orchestrator/constraintenforcer``) rejects the tasks on that node that violate their constraints or exceed the
+node's resources. Unlike the scheduler, the enforcer also counts the reservations of pending global tasks and, before
+Docker 29.6, of completed jobs. It checks tasks in ID order, so it may reject running tasks.
 """
 
 from __future__ import annotations
@@ -30,12 +32,13 @@ _MAX_NEW_CLAIMS = 1000
 
 @dataclass(frozen=True, slots=True)
 class _Claim:
-    """A task as the enforcer counts it."""
+    """The CPU and memory that one task reserves on a node, as counted by swarmkit's constraint enforcer."""
 
     service: Service
     resources: Resources
     task: Task | None = None
-    """``None`` for a task that the plan starts."""
+    """The task that makes the reservation; ``None`` if it does not exist yet because the planned change will start it.
+    """
 
     @property
     def runs(self) -> bool:
@@ -43,18 +46,24 @@ class _Claim:
 
     @property
     def may_run(self) -> bool:
-        """Whether a rejection stops it after it has started, or runs it once more."""
+        """Whether the task may start before the swarm's constraint enforcer rejects it, or may run again after being
+        rejected.
+        """
         return self.service.is_job or (self.task is None and not self.service.mode.is_global)
 
     @property
     def is_scheduled(self) -> bool:
-        """Whether the scheduler has reserved capacity for it, or will."""
+        """Whether the scheduler has reserved, or will reserve, capacity for the task."""
         return self.runs if self.task is not None else not (self.service.is_job or self.service.mode.is_global)
 
 
 def affected_services(snapshot: Snapshot) -> list[str]:
-    """IDs of the services whose tasks a plan needs even if it does not change them. The tasks of a job, or of an
-    unfinished update, may have an older spec."""
+    """Returns the IDs of the services whose tasks any change may affect indirectly, and which must therefore be
+    fetched.
+
+    These are services that reserve resources or host ports, and those whose tasks may have an older spec: jobs and
+    unfinished updates.
+    """
     ids = {
         service.id
         for service in snapshot.services.values()
@@ -76,9 +85,10 @@ def affected(
     *,
     several_writes: bool,
 ) -> list[PredictedEffect]:
-    """Returns the side effects of a plan that may write the nodes whose IDs are in ``written``.
+    """Predicts what a change does to tasks that it does not target, such as pending tasks that can now start.
 
-    ``services`` (by name) and the snapshot's nodes reflect the state after the plan.
+    ``effects`` are the change's direct effects, and ``written`` has the IDs of the node objects that it may update.
+    ``services`` (by name) and the snapshot's nodes reflect the state after the change.
     """
 
     def effects_on(node_ids: Set[str]) -> list[PredictedEffect]:
@@ -100,7 +110,8 @@ def affected(
                 break
         return side_effects
 
-    # The swarm also writes a node when the first task of an overlay network arrives there, or the last one leaves.
+    # The swarm also updates a node object when the first task of an overlay network arrives there, or the last one
+    # leaves.
     attached = {service.name for service in (*snapshot.services.values(), *services.values()) if service.networks}
     side_effects = effects_on(written)
     if any(effect.kind == "task" and effect.owner in attached for effect in (*effects, *side_effects)):
@@ -111,9 +122,10 @@ def affected(
 def unsettled(
     effect: PredictedEffect, crowded: Sequence[Node], services: Mapping[str, Service]
 ) -> Iterator[PredictedEffect]:
-    """Makes the effect on a replaced task uncertain if its replacement could go to an overcommitted node.
+    """Yields a task's ``effect``, plus a warning that its replacement may stay pending if it could be scheduled on one
+    of the overcommitted nodes in ``crowded``.
 
-    Rejections on such a node both free and consume capacity.
+    Scheduling on such a node is unpredictable: the swarm rejects tasks there, which can both free and consume capacity.
     """
     service = services.get(effect.owner) if effect.kind == "task" and effect.certain else None
     if service is not None and _reserves(service.resources):
@@ -172,7 +184,9 @@ def _claims(node: Node, services: Mapping[str, Service], snapshot: Snapshot) -> 
 def _new_claims(
     effects: Sequence[PredictedEffect], services: Mapping[str, Service], snapshot: Snapshot
 ) -> dict[str, list[_Claim]]:
-    """The tasks that a plan starts, by node ID. The scheduler is taken to spread replicas evenly."""
+    """Returns the reservations of the tasks that a change starts, by node ID. Assumes that the scheduler spreads
+    replicas evenly.
+    """
     starting: dict[str, list[PredictedEffect]] = {}
     for effect in effects:
         service = services.get(effect.owner) if effect.kind == "task" and effect.action in _STARTING else None
@@ -195,7 +209,10 @@ def _reserved(claim: _Claim) -> tuple[int, int]:
 
 
 def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
-    """The tasks that may be rejected for their reservations. One that is larger than the node displaces no other."""
+    """Returns the tasks that the swarm may reject because the reservations on the node exceed its capacity.
+
+    A task that is too large for the node by itself does not put the others at risk.
+    """
     excess = [claim for claim in claims if is_too_small(node, claim.resources)]
     rest = [claim for claim in claims if not is_too_small(node, claim.resources)]
     for resource, size in enumerate((node.nano_cpus, node.memory)):
@@ -206,14 +223,18 @@ def _excess(claims: Sequence[_Claim], node: Node) -> list[_Claim]:
 
 
 def _admitted(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The pending tasks that fit once the plan's tasks have ended."""
+    """Yields effects for the pending tasks that can be scheduled once the tasks stopped in ``effects`` have freed their
+    resources.
+    """
     ended = {effect.id for effect in effects if effect.kind == "task" and effect.action in _ENDING}
     for service, pending, _ in competitors(ended, snapshot):
         yield PredictedEffect(Action.START, "task", owner=service.name, count=pending, certain=False, note="pending")
 
 
 def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Returns the remaining effects of updates that are blocked on a pending task which may now start."""
+    """Returns the effects of service updates that may continue because the pending task that blocked them can now
+    start.
+    """
     starting = {e.owner for e in effects if (e.action, e.kind) == (Action.START, "task") and not e.certain}
     seen = {effect.id for effect in effects}
     services = (service for service in snapshot.services.values() if service.name in starting)
@@ -221,7 +242,9 @@ def _resumed(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[Pre
 
 
 def _jobs_reconciled(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> list[PredictedEffect]:
-    """Returns the side effects on global jobs that may lose a task. A job that the plan writes restarts instead."""
+    """Returns the side effects on global jobs that may lose a task: the swarm then re-evaluates which nodes they run
+    on. Jobs that the change itself updates are skipped.
+    """
     of_tasks = [effect for effect in effects if effect.kind == "task" and effect.action is not Action.REMOVE]
     names = {effect.owner for effect in of_tasks if effect.id} - {e.name for e in effects if e.kind == "service"}
     seen = {(effect.owner, effect.node) for effect in of_tasks}

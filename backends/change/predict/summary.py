@@ -1,4 +1,4 @@
-"""Describes a prediction as text."""
+"""Turns the predicted effects of a change into summaries and warnings for the user."""
 
 from __future__ import annotations
 
@@ -18,7 +18,9 @@ _TASK_VERBS = {
 
 
 def task_counts(effects: Iterable[PredictedEffect], service: str = "") -> Counter[Action]:
-    """How many tasks each action affects for certain, in one service or in all."""
+    """Counts the tasks that are certain to be affected, by action. A non-empty ``service`` limits the count to that
+    service.
+    """
     counts = Counter[Action]()
     for effect in effects:
         if effect.kind == "task" and effect.action in _TASK_VERBS and effect.certain and service in ("", effect.owner):
@@ -27,16 +29,16 @@ def task_counts(effects: Iterable[PredictedEffect], service: str = "") -> Counte
 
 
 def may_stop(effects: Iterable[PredictedEffect], service: str = "") -> bool:
-    """Whether a task may stop or restart, in one service or in any."""
+    """Returns whether any task may stop or restart. A non-empty ``service`` limits the check to that service."""
     ending = _TASK_VERBS.keys() - {Action.START}
     return any(e.kind == "task" and e.action in ending and service in ("", e.owner) for e in effects)
 
 
 def task_summary(counts: Counter[Action]) -> str:
-    """``2 tasks restart, 1 task stops``; empty where no task is affected."""
+    """Returns text such as ``2 tasks restart, 1 task stops``; empty if no task is affected."""
     return ", ".join(
         f"{plural(count, 'task')} {verb}{'s' if count == 1 else ''}"
-        + (" and no node fits" if action is Action.EVICT else "")
+        + (" with no suitable node" if action is Action.EVICT else "")
         for action, verb in _TASK_VERBS.items()
         if (count := counts[action])
     )
@@ -48,41 +50,50 @@ def lost_volumes(effects: Iterable[PredictedEffect]) -> list[PredictedEffect]:
 
 
 def mounted_at(volume: PredictedEffect) -> str:
-    """``/data of db.1 on worker-1``."""
+    """Returns a volume's location, such as ``/data of db.1 on worker-1``."""
     return f"{volume.path} of {volume.owner}{f' on {volume.node}' if volume.node else ''}"
 
 
 def when_deleted(volume: PredictedEffect) -> str:
-    """Describes when, or whether, a volume is deleted."""
+    """Returns ``deleted``, ``may be deleted`` or ``left unused, deleted later`` for a volume that a change removes."""
     if volume.delayed:
         return "left unused, deleted later"
     return "deleted" if volume.certain else "may be deleted"
 
 
 def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Iterator[str]:
-    """Yields the warnings that the verb's own summary lacks: lost or abandoned data, and unknown effects.
+    """Yields warnings about the predicted effects of a change, such as lost data, tasks that stay pending and unknown
+    outcomes.
 
-    ``moves`` is false if the plan already has a table of moving tasks.
+    Pass ``moves=False`` to omit warnings about moving tasks, if the plan already lists those in a table.
     """
     volumes = lost_volumes(effects)
     for delayed in (False, True):
         if not (group := [volume for volume in volumes if volume.delayed is delayed]):
             continue
         its = "its" if len(group) == 1 else "their"
-        what = f"{plural(len(group), 'anonymous volume')} ({listing(sorted({volume.path for volume in group}), 3)})"
+        description = (
+            f"{plural(len(group), 'anonymous volume')} ({listing(sorted({volume.path for volume in group}), 3)})"
+        )
         if delayed:
-            yield f"The data in {what} is lost: no task uses it again, and the swarm deletes it later."
+            yield f"The data in {description} is lost: no task uses it again, and the swarm deletes it later."
         else:
             certain = [volume.certain for volume in group]
             verb = "Deletes" if all(certain) else "Deletes up to" if any(certain) else "May delete"
-            yield f"{verb} {what}: {its} data is lost."
+            yield f"{verb} {description}: {its} data is lost."
     for effect in effects:
         if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note and not effect.missing:
             yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."
         elif effect.kind == "previous spec":
-            yield f"The last update of {effect.name} is paused: after this write, a rollback returns to its spec."
+            yield (
+                f"The last update of {effect.name} is paused: after this change, "
+                "a rollback returns to that update's spec."
+            )
         elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
-            yield f"{effect.name} runs on outside the swarm's control. docker service update --force restarts tasks."
+            yield (
+                f"{effect.name} keeps running outside the swarm's control. "
+                "docker service update --force restarts tasks."
+            )
         elif effect.missing:
             yield f"There is no {effect.kind} {effect.name}; --force ignores that."
         elif (effect.action, effect.kind) == (Action.STOP, "service") and effect.note:
@@ -91,9 +102,9 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             yield f"{effect.owner} no longer mounts {effect.name}: it runs without the data that was in {effect.path}."
         elif effect.action is Action.STALL:
             new = f"new task of {effect.name}"
-            cause = f"No node fits a {new}" if effect.certain else f"A {new} may find no node"
+            cause = f"No node can run a {new}" if effect.certain else f"A {new} may not be schedulable"
             yield (
-                f"{cause} beside the old ones ({effect.note}): the update {'' if effect.certain else 'then '}waits, "
+                f"{cause} alongside the old ones ({effect.note}): the update {'' if effect.certain else 'then '}waits, "
                 "and they keep running. The update order stop-first frees their ports and reservations first."
             )
         elif effect.action is Action.KEEP:
@@ -108,15 +119,15 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
         nodes, owners = (listing(sorted({getattr(e, part) for e in crowded}), 3) for part in ("name", "owner"))
         yield (
             f"Reservations exceed the resources of {nodes}, counting the pending or completed tasks of {causes}. "
-            f"Now or at any later change there, the swarm may stop tasks of {owners} and start new ones, also "
+            f"Now or at any later change there, the swarm may stop tasks of {owners} and start new ones, possibly "
             "repeatedly. Lower a reservation to prevent that."
         )
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))
-        yield f"Unknown: {unchecked[0].note}. If there is data in {names} there, {owners} may start without it."
+        yield f"Unknown: {unchecked[0].note}. If {names} has data there, {owners} may start without it."
     if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
         nodes = listing(sorted({effect.node for effect in unknown}))
-        yield f"Unknown: {nodes} cannot be read. If the image has a VOLUME without a mount, its data there is lost."
+        yield f"Unknown: {nodes} cannot be queried. If the image has a VOLUME without a mount, its data there is lost."
     if moves:
         yield from _left_behind(effects)
     yield from _pending([e for e in effects if e.action is Action.EVICT and (moves or not e.certain)])
@@ -137,7 +148,7 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
 
 def _pending(evicted: Sequence[PredictedEffect]) -> Iterator[str]:
     for owner, reason, certain in dict.fromkeys((e.owner, e.note, e.certain) for e in evicted if e.note):
-        cause = f"No node fits a new task of {owner}" if certain else f"A new task of {owner} may find no node"
+        cause = f"No node can run a new task of {owner}" if certain else f"A new task of {owner} may not be schedulable"
         yield f"{cause} ({reason}): it {'' if certain else 'then '}stays pending after the old one has stopped."
     if stranded := [effect.name for effect in evicted if not effect.note]:
-        yield f"No other node fits {listing(stranded)}: {'it stays' if len(stranded) == 1 else 'they stay'} pending."
+        yield f"No other node can run {listing(stranded)}: {'it stays' if len(stranded) == 1 else 'they stay'} pending."

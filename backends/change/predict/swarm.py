@@ -1,4 +1,4 @@
-"""Effects of the writes to ``/nodes`` and ``/swarm``. Pure."""
+"""Predicts the effects of API calls that change a node or the swarm itself. Does no I/O."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def node_after(node: Node, spec: Spec) -> Node:
 
 
 def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
-    """A node gets another role, availability or labels."""
+    """Yields the effects of changing a node's role, availability or labels."""
     specs = [{"Role": node.role, "Availability": node.availability, "Labels": node.labels} for node in (before, after)]
     if fields := changed_fields(as_object(specs[0]), as_object(specs[1])):
         yield PredictedEffect(Action.CHANGE, "node", before.name, before.id, fields=fields)
@@ -37,14 +37,16 @@ def node_updated(before: Node, after: Node) -> Iterator[PredictedEffect]:
 
 
 def weakened(nodes: list[Node], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields an effect if promoting the nodes loses the quorum or its tolerance of a manager failure."""
+    """Yields an effect if promoting ``nodes`` leaves the swarm without quorum or fault tolerance."""
     change: QuorumChange = promoting(nodes, snapshot)
     if nodes and change.after.spare <= 0 and change.after.spare < change.before.spare:
         yield PredictedEffect(Action.WEAKEN, "quorum", note=str(change.after))
 
 
 def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of removing a node. A worker that is down is only a stale list entry."""
+    """Yields the effects of ``docker node rm``. Removing a worker that is down counts as recoverable, since only its
+    entry in the node list is deleted.
+    """
     idle = node.state == "down" and not is_manager(node)
     yield PredictedEffect(Action.REMOVE, "node", node.name, node.id, recoverable=idle)
     yield from _vacated(node, snapshot)
@@ -56,7 +58,7 @@ def _vacated(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """This engine leaves its swarm. A worker knows its tasks only by their containers."""
+    """Yields the effects of this engine leaving its swarm. On a worker, tasks are inferred from their containers."""
     name, node = snapshot.node_name(snapshot.node_id), snapshot.nodes.get(snapshot.node_id)
     yield PredictedEffect(Action.LEAVE, "swarm", node=name)
     if snapshot.is_manager and sum(map(is_manager, snapshot.nodes.values())) <= 1:
@@ -73,7 +75,7 @@ def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedE
 
 
 def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """``swarm init``."""
+    """Yields the effects of ``swarm init``."""
     if not body.get("ForceNewCluster"):
         yield PredictedEffect(Action.CREATE, "swarm")
         yield PredictedEffect(Action.CREATE, "network", "ingress")
@@ -86,7 +88,9 @@ def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """This engine becomes a node. It cannot see the global services that will start tasks on it."""
+    """Yields the effects of this engine joining a swarm. The global services that will start tasks on it are not known
+    yet.
+    """
     name = snapshot.node_name(snapshot.node_id)
     yield PredictedEffect(Action.JOIN, "swarm", node=name)
     yield PredictedEffect(Action.CREATE, "network", "docker_gwbridge", node=name, certain=False)
@@ -94,7 +98,7 @@ def joined(snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def updated(before: Spec, after: Spec, params: Mapping[str, str]) -> Iterator[PredictedEffect]:
-    """``POST /swarm/update``."""
+    """Yields the effects of ``POST /swarm/update``."""
     fields = changed_fields(before, after)
     rotated = [name for param, name in _ROTATED.items() if params.get(param) == "true"]
     if {"CAConfig.ForceRotate", "CAConfig.SigningCACert"} & {*fields}:

@@ -1,6 +1,6 @@
-"""What the swarm's orchestrators do to tasks when a service or a node changes. Pure.
+"""Predicts how the swarm's orchestrators handle tasks when a service or a node changes. Does no I/O.
 
-The rules are swarmkit's: ``manager/orchestrator`` (``task.go``, ``replicated``, ``global``, ``jobs``, ``restart``,
+The rules follow swarmkit's ``manager/orchestrator`` (``task.go``, ``replicated``, ``global``, ``jobs``, ``restart``,
 ``taskreaper``, ``constraintenforcer``).
 """
 
@@ -28,24 +28,26 @@ _STATUS_DELAY = 1.0
 
 @dataclass(frozen=True, slots=True)
 class SpecUpdate:
-    """A write that gives a service another spec. All specs are normalized."""
+    """The old and new specs of a service update, normalized for comparison."""
 
     before: Spec
     after: Spec
     previous: Spec
-    """The spec before ``before``."""
+    """The service's ``PreviousSpec``, which preceded ``before``."""
     templates: Mapping[str, Spec]
     """The task template that each task was created from, by task ID; it may be older than ``before``."""
     rollback: bool = False
 
     @property
     def ports_changed(self) -> bool:
-        """Whether the last write changed the endpoint."""
+        """Whether the service's previous update changed its endpoint spec (published ports)."""
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
-        """Whether the updater replaces a task (``IsTaskDirty``); ``None`` if that depends on the ports of a spec that
-        is no longer stored.
+        """Returns whether this update would replace a task, as swarmkit's ``IsTaskDirty`` decides.
+
+        ``node_matches`` says whether the task's node meets the new constraints. Returns ``None`` if the task was
+        created from a spec that is no longer stored, so that its published ports are unknown.
         """
         current, desired = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
@@ -63,8 +65,8 @@ def _unplaced(template: Spec) -> Spec:
 
 
 @dataclass(frozen=True, slots=True)
-class _Slot:
-    """The tasks of one replica, or of a global service on one node; the oldest first."""
+class _ReplicaSlot:
+    """The current and past tasks of one replica, or of a global service on one node, oldest first."""
 
     service: Service
     tasks: tuple[Task, ...]
@@ -75,13 +77,17 @@ class _Slot:
 
     @property
     def holder(self) -> Task | None:
-        """The task that occupies the slot: the active one, or one that ended and is not restarted."""
+        """The task that occupies this replica's slot: the active task, or else the newest one if it has ended and will
+        not be restarted.
+        """
         newest = self.tasks[-1]
         return self.active or (None if will_restart(self.service, completed=newest.state == "complete") else newest)
 
 
 def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
-    """The sources of a service's mounts, if a task that has a node stays or is replaced."""
+    """Returns the names of the volumes and host paths that a service mounts; empty if none of its tasks remains on a
+    node after ``effects``.
+    """
     placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
     return {mount.source for mount in service.mounts if placed}
 
@@ -95,7 +101,7 @@ def _remaining(service: Service, stopped: Collection[str], snapshot: Snapshot) -
 
 
 def stopped_services(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The services that lose their last task, other than by their removal or a scale to 0."""
+    """Yields effects for services that lose their last task without being removed or scaled to 0."""
     stopped = _stopped_ids(effects)
     names = {effect.owner for effect in effects if (effect.action, effect.kind) == (Action.STOP, "task")}
     names -= {effect.owner for effect in effects if effect.starts_task}
@@ -115,12 +121,12 @@ def will_restart(service: Service, *, completed: bool = False) -> bool:
     return condition != "none" and not (completed and (condition == "on-failure" or service.is_job))
 
 
-def _slots(service: Service, snapshot: Snapshot) -> list[_Slot]:
+def _slots(service: Service, snapshot: Snapshot) -> list[_ReplicaSlot]:
     grouped: dict[tuple[int, str], list[Task]] = {}
     for task in sorted(relations(snapshot).tasks_of(service.id), key=lambda task: task.created or 0.0):
         if task.desired_state != "remove":
             grouped.setdefault((0, task.node_id) if service.mode.is_global else (task.slot, ""), []).append(task)
-    return [_Slot(service, tuple(grouped[key])) for key in sorted(grouped)]
+    return [_ReplicaSlot(service, tuple(grouped[key])) for key in sorted(grouped)]
 
 
 def eligible_nodes(service: Service, snapshot: Snapshot) -> list[Node]:
@@ -151,13 +157,15 @@ def _started(service: Service, count: int = 1, node: str = "") -> Iterator[Predi
 
 
 def _history_limit(service: Service, snapshot: Snapshot) -> int:
-    """How many tasks a slot keeps, the current one included; negative is all."""
+    """Returns how many tasks the swarm keeps in the history of one replica, including the current task; negative means
+    unlimited.
+    """
     attempts = service.restart.max_attempts
     return attempts + 1 if attempts else snapshot.swarm.task_history if snapshot.swarm is not None else 5
 
 
-def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The past tasks that one more task pushes out of a slot's history."""
+def _reaped(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """Yields effects for the past tasks that are dropped from a slot's history when a new task is added."""
     limit = _history_limit(slot.service, snapshot)
     past = [task for task in slot.tasks if not _is_active(task)]
     # A pending global task may be renewed several times, and a slot with two active tasks is reaped late.
@@ -172,8 +180,12 @@ def _reaped(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     yield from _maybe(_deleted([task for task in past if (task.since or 0.0) <= cutoff], slot.service, snapshot))
 
 
-def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, moves: bool) -> Iterator[PredictedEffect]:
-    """Yields the effects of a new task in a slot. ``moves`` is true if it cannot run on the old task's node."""
+def _replaced(
+    slot: _ReplicaSlot, task: Task, service: Service, snapshot: Snapshot, moves: bool
+) -> Iterator[PredictedEffect]:
+    """Yields the effects of replacing a slot's task. ``moves`` is true if the new task cannot run on the old task's
+    node.
+    """
     data = local_data(service, snapshot, (task.node_id,)) if not service.mode.is_global and task.node_id else ()
     fitting: set[str] = set()
     if moves or data:
@@ -194,7 +206,9 @@ def _replaced(slot: _Slot, task: Task, service: Service, snapshot: Snapshot, mov
 
 
 def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the data that pending replicas may start without, because it is on the node where their slot last ran."""
+    """Yields effects for local volumes and bind mounts that a pending replica may leave behind, because it may be
+    scheduled on a different node than it last ran on.
+    """
     for slot in _slots(service, snapshot) if service.mounts and not service.is_job else ():
         last = next((task for task in reversed(slot.tasks) if task.container_id), None)
         if last is None or slot.active is None or slot.active.node_id:
@@ -205,7 +219,7 @@ def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedE
 
 
 def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] = ()) -> tuple[MountSpec, ...]:
-    """The mounts whose data stays behind when a task leaves one of these nodes, or any node."""
+    """Returns the mounts whose data stays behind when a task leaves one of ``node_ids`` (any node if empty)."""
     return tuple(
         mount
         for mount in service.mounts
@@ -215,7 +229,9 @@ def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] =
 
 
 def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -> bool:
-    """Whether a volume is on its node's disk. The mount's settings apply only where no volume is known."""
+    """Returns whether a mounted volume is stored on its node's own disk rather than on a network share. If the volume
+    is not in the snapshot, the mount's options decide.
+    """
     by_node = {
         v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source
     }
@@ -232,7 +248,7 @@ def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: boo
 
 
 def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The tasks of a new service, or of a new run of a job."""
+    """Yields effects for the tasks of a new service, or of a new run of a job."""
     if not service.mode.is_global:
         yield from _started(service, service.replicas or 0)
         return
@@ -241,42 +257,46 @@ def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The tasks of a service that is removed, its history included."""
+    """Yields effects for the tasks of a removed service, including past tasks."""
     for slot in _slots(service, snapshot):
         yield from _deleted(slot.tasks, service, snapshot)
 
 
 def _rolled(
-    slot: _Slot, holder: Task, service: Service, update: SpecUpdate, snapshot: Snapshot
+    slot: _ReplicaSlot, holder: Task, service: Service, update: SpecUpdate, snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
-    """Brings a slot to the spec of ``service``. An unfinished start-first update leaves two tasks in a slot; one that
-    needs no replacement is kept."""
+    """Yields the effects of updating a slot to the spec of ``service``.
+
+    An unfinished start-first update leaves two tasks in a slot; if one of them is up to date, it is kept.
+    """
     tasks = [task for task in slot.tasks if _is_active(task)] or [holder]
     fits = {task.id: matches(service, snapshot.nodes.get(task.node_id)) for task in tasks}
     dirty = {task.id: update.is_dirty(task, fits[task.id]) for task in tasks}
     clean = [task for task in tasks if not dirty[task.id]]
-    kept = min(clean or tasks, key=lambda task: task.state != "running")
-    for other in (task for task in tasks if task is not kept):
-        # Not certain: a write that changes nothing leaves the waiting update as it is.
+    survivor = min(clean or tasks, key=lambda task: task.state != "running")
+    for other in (task for task in tasks if task is not survivor):
+        # Not certain: an update that changes nothing leaves the waiting update as it is.
         effect = replace(_effect(Action.STOP, other, service, snapshot, delayed=True), certain=False)
-        stranded = other.state == "running" and kept.state == "pending"
+        stranded = other.state == "running" and survivor.state == "pending"
         yield replace(effect, action=Action.EVICT, note="it is pending now") if stranded else effect
     if not clean:
-        yield from _replaced(slot, kept, service, snapshot, moves=bool(kept.node_id) and not fits[kept.id])
-    elif dirty[kept.id] is None:
-        yield from _maybe(_replaced(slot, kept, service, snapshot, moves=False))
+        yield from _replaced(slot, survivor, service, snapshot, moves=bool(survivor.node_id) and not fits[survivor.id])
+    elif dirty[survivor.id] is None:
+        yield from _maybe(_replaced(slot, survivor, service, snapshot, moves=False))
     elif len(tasks) > 1:
         yield from _reaped(slot, snapshot)
 
 
 def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The tasks of a service that is written. Even an unchanged spec resumes a paused update, and runs a job again."""
+    """Yields the effects of a service update on its tasks. Even an unchanged spec resumes a paused update and reruns a
+    job.
+    """
     slots = _slots(old, snapshot)
 
-    def holder(slot: _Slot) -> Task | None:
+    def holder(slot: _ReplicaSlot) -> Task | None:
         return slot.active if update.rollback else slot.holder
 
-    def rolled(slot: _Slot, task: Task) -> Iterator[PredictedEffect]:
+    def rolled(slot: _ReplicaSlot, task: Task) -> Iterator[PredictedEffect]:
         rollout = new.rollback_config if update.rollback else new.update_config
         return (replace(effect, rollout=rollout) for effect in _rolled(slot, task, new, update, snapshot))
 
@@ -294,9 +314,7 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
         occupied = [(slot, task) for slot in slots if (task := holder(slot)) is not None]
         replicas = new.replicas or 0
         ranked = _scale_down_order(occupied)
-        undecided = (
-            len(occupied) > max(_STABLE_SORT, replicas) and replicas and ranked[replicas - 1][0] == ranked[replicas][0]
-        )
+        undecided = _is_undecided(ranked, replicas)
         for position, (rank, slot, task) in enumerate(ranked):
             if undecided and rank == ranked[replicas][0]:
                 yield from _maybe(_deleted(slot.tasks, old, snapshot))
@@ -316,10 +334,31 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
             yield PredictedEffect(Action.STOP, "service", old.name, old.id)
 
 
-def _scale_down_order(occupied: Sequence[tuple[_Slot, Task]]) -> list[tuple[float, _Slot, Task]]:
-    """Ranks slots in the order a scale-down keeps them: round-robin over nodes, running first, unassigned last."""
+def scaled_down(service: Service, replicas: int, snapshot: Snapshot) -> list[Task] | None:
+    """Returns the tasks that scaling a service down to ``replicas`` removes, sorted by slot; ``None`` if that cannot be
+    predicted.
+    """
+    ranked = _scale_down_order([(slot, slot.holder) for slot in _slots(service, snapshot) if slot.holder is not None])
+    if _is_undecided(ranked, replicas):
+        return None
+    return sorted((task for _, _, task in ranked[replicas:]), key=lambda task: task.slot)
+
+
+def _is_undecided(ranked: Sequence[tuple[float, _ReplicaSlot, Task]], replicas: int) -> bool:
+    """Returns true if there is no telling which tasks are removed by scaling down to ``replicas``. This happens when
+    the last task kept and the first one removed rank equally, because swarmkit's sort is unstable.
+    """
+    return len(ranked) > max(_STABLE_SORT, replicas) and replicas > 0 and ranked[replicas - 1][0] == ranked[replicas][0]
+
+
+def _scale_down_order(occupied: Sequence[tuple[_ReplicaSlot, Task]]) -> list[tuple[float, _ReplicaSlot, Task]]:
+    """Ranks a service's replicas as swarmkit does for a scale-down, which removes them from the end of the list.
+
+    The order keeps the remaining replicas spread evenly over the nodes and prefers to keep running tasks. Tasks without
+    a node come last.
+    """
     per_node = Counter[str]()
-    ranked: list[tuple[float, _Slot, Task]] = []
+    ranked: list[tuple[float, _ReplicaSlot, Task]] = []
     for slot, task in sorted(occupied, key=lambda pair: (pair[1].state != "running", pair[1].slot)):
         per_node[task.node_id] += 1
         ranked.append((per_node[task.node_id] if task.node_id else float("inf"), slot, task))
@@ -327,9 +366,9 @@ def _scale_down_order(occupied: Sequence[tuple[_Slot, Task]]) -> list[tuple[floa
 
 
 def _global(
-    slots: Sequence[_Slot],
-    holder: Callable[[_Slot], Task | None],
-    rolled: Callable[[_Slot, Task], Iterator[PredictedEffect]],
+    slots: Sequence[_ReplicaSlot],
+    holder: Callable[[_ReplicaSlot], Task | None],
+    rolled: Callable[[_ReplicaSlot, Task], Iterator[PredictedEffect]],
     service: Service,
     snapshot: Snapshot,
 ) -> Iterator[PredictedEffect]:
@@ -355,12 +394,14 @@ def displaced(service: Service, node_id: str, snapshot: Snapshot) -> list[Task]:
 
 
 def moves_away(service: Service) -> bool:
-    """Whether a ``displaced`` task is started again on another node."""
+    """Returns whether the swarm restarts a service's task on another node when its own node is no longer eligible."""
     return not service.mode.is_global and will_restart(service)
 
 
 def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
-    """The global services that were written after one of their tasks on an active node was created."""
+    """Returns the global services whose task on ``node`` may have an outdated spec, because the service was updated
+    after the task was created. Empty unless the node accepts tasks.
+    """
     services = (service for service in snapshot.services.values() if service.mode is Mode.GLOBAL and node.takes_tasks)
     return [
         service
@@ -373,10 +414,10 @@ def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
 def node_changed(
     node: Node, snapshot: Snapshot, current: Mapping[str, SpecUpdate] = MappingProxyType({})
 ) -> Iterator[PredictedEffect]:
-    """Yields the tasks that stop, move or start when a node's availability, role or labels change.
+    """Yields effects for the tasks that stop, move or start when a node's availability, role or labels change.
 
-    ``node`` is the new state. A paused node keeps its tasks regardless of their constraints. ``current`` holds the
-    unchanged specs of the ``possibly_outdated`` services, by ID.
+    ``node`` is the new state. A paused node keeps its tasks regardless of their constraints. ``current`` maps the ID of
+    each ``possibly_outdated`` service to its stored spec.
     """
     before, after = snapshot.nodes[node.id], replace(snapshot, nodes={**snapshot.nodes, node.id: node})
     for service in snapshot.services.values():
@@ -407,20 +448,22 @@ def node_changed(
 
 
 def _reconciled(
-    slot: _Slot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
+    slot: _ReplicaSlot, spec: SpecUpdate | None, snapshot: Snapshot, *, resumed: bool
 ) -> Iterator[PredictedEffect]:
-    """Any change of a node replaces its outdated global tasks at once, even those that a paused update has left."""
+    """Yields the effects of replacing a global service's outdated task on a node. The swarm replaces such a task
+    whenever its node changes, even if the service's update is paused.
+    """
     service, task = slot.service, slot.holder
     assert task is not None
     effects = list(_rolled(slot, task, service, spec, snapshot)) if spec is not None else []
     yield from effects
-    doubtful = resumed and spec is not None and spec.ports_changed  # no task shows its ports
+    doubtful = resumed and spec is not None and spec.ports_changed  # the API does not show a task's ports
     if doubtful and all(effect.id != task.id for effect in effects):
         yield from _maybe(_replaced(slot, task, service, snapshot, moves=False))
 
 
 def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of starting a pending task that was blocking an update."""
+    """Yields the effects of a service update that continues because the pending task that blocked it has started."""
     if service.update is None or service.update.state not in ("updating", "rollback_started") or service.is_job:
         return
     started = service.update.started or float("inf")
@@ -435,7 +478,11 @@ def update_resumed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of a global job's task ending. Only then does the job catch up with node changes."""
+    """Yields the tasks that the swarm may stop or start for a global job each time one of its tasks ends.
+
+    At that point the swarm stops the job's tasks on drained or down nodes, and starts it on eligible nodes that have no
+    task yet.
+    """
     current = [
         task
         for task in relations(snapshot).tasks_of(service.id)
@@ -452,7 +499,9 @@ def job_reconciled(service: Service, snapshot: Snapshot) -> Iterator[PredictedEf
 
 
 def rejected(task: Task, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Yields the effects of the swarm rejecting an assigned task. A completed job task runs again."""
+    """Yields the effects of the swarm rejecting a task that is assigned to a node. If the task belongs to a job and has
+    completed, it runs again.
+    """
     service = snapshot.services[task.service_id]
     slot = next(slot for slot in _slots(service, snapshot) if task in slot.tasks)
     if task.is_over:
@@ -475,14 +524,18 @@ def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[Predicte
         yield from _history_lost(slot, snapshot)
 
 
-def _history_lost(slot: _Slot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Replacements of a rejected task may be rejected too, and fill the task history. A job's history is unlimited."""
+def _history_lost(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """Yields effects for past tasks that may be pushed out of the task history.
+
+    This happens when a rejected task's replacements are also rejected. Jobs are exempt because their history is
+    unlimited.
+    """
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
         yield from _maybe(_deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot))
 
 
 def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """The past tasks of a node that is removed. Their containers stay on that machine."""
+    """Yields effects for the past tasks of a removed node. Their containers stay on that machine."""
     for task in relations(snapshot).tasks_on(node.id):
         if not _is_active(task) and (service := snapshot.services.get(task.service_id)) is not None:
             yield replace(_effect(Action.REMOVE, task, service, snapshot, delayed=False), container="", certain=False)

@@ -1,4 +1,4 @@
-"""Mounts whose volume options have no effect: the engine uses them only to create a volume that a node lacks."""
+"""Detects volume options that have no effect: the engine applies them only when it creates the volume on a node."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from backends.change.existing import volume_differences
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import eligible_nodes
-from backends.change.service.check import subject
+from backends.change.service.check import checked_service
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled, segment
@@ -21,17 +21,20 @@ _REMEDY = "To apply the settings, use a new volume name, or remove the volume wi
 
 @dataclass(frozen=True, slots=True)
 class _VolumeMount:
-    """A named volume as a container or service requests it."""
+    """A named volume with the options that a container or service requests."""
 
     name: str
     options: Spec
     node_ids: Sequence[str]
     changed: bool = False
-    """True if the service previously requested different settings."""
+    """True if an earlier spec of the service requested a different driver or driver options for this volume."""
 
 
 async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Adds a warning for each existing volume that differs from its mount. Only reads. Raises ``BackendError``."""
+    """Adds a warning for each existing volume whose options differ from those its mount requests.
+
+    Read-only. Raises ``BackendError``.
+    """
     mounts = await _mounts(compiled, inspector)
     node_ids = list(dict.fromkeys(node_id for mount in mounts for node_id in mount.node_ids))
     volumes = dict(zip(node_ids, await asyncio.gather(*map(inspector.volumes, node_ids)), strict=True))
@@ -48,7 +51,10 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
     warnings = [
         f"The existing volume {name} on {listing(sorted(nodes))} keeps its settings: it has {text}. {_REMEDY}"
         if text
-        else f"Unknown: {listing(sorted(nodes))} cannot be read. If volume {name} exists there, it keeps its settings."
+        else (
+            f"Unknown: {listing(sorted(nodes))} cannot be queried. If volume {name} exists there, "
+            "it keeps its settings."
+        )
         for (name, text), nodes in groups.items()
     ]
     names = dict.fromkeys(f"volume {name}" for name, _ in groups)
@@ -56,7 +62,9 @@ async def with_kept_volumes(compiled: Compiled, inspector: Inspector) -> Compile
 
 
 async def _mounts(compiled: Compiled, inspector: Inspector) -> list[_VolumeMount]:
-    """Returns the mounts that a command sets. A deploy sets all mounts in its file, even of unchanged services."""
+    """Returns the named volume mounts that a command creates or changes. For ``stack deploy``, these include the mounts
+    of unchanged services.
+    """
     mounts: list[_VolumeMount] = []
     services: list[tuple[Spec, Sequence[Spec]]] = []
     for step in compiled.writes:
@@ -88,7 +96,7 @@ def _service_mounts(spec: Spec, earlier: Sequence[Spec], inspector: Inspector) -
         changed = any(options.get("DriverConfig") != requested.get("DriverConfig") for options in past)
         if not _is_set(requested) and STACK_LABEL not in as_object(requested.get("Labels")):
             continue
-        node_ids = [node.id for node in eligible_nodes(subject(spec, "").service, snapshot)]
+        node_ids = [node.id for node in eligible_nodes(checked_service(spec, "").service, snapshot)]
         # A volume that never had settings is not worth a connection to every node.
         nodes_to_query = [id for id in node_ids if changed or _is_set(requested) or id == snapshot.node_id]
         yield _VolumeMount(name, requested, nodes_to_query, changed)
@@ -103,6 +111,5 @@ def _of_service(spec: Spec) -> dict[str, Spec]:
 
 
 def _named(mounts: Sequence[Spec] | None) -> dict[str, Spec]:
-    """``VolumeOptions`` by the name of their volume."""
     volumes = (mount for mount in mounts or () if mount.get("Type") == "volume" and mount.get("Source"))
     return {mount["Source"]: as_object(mount.get("VolumeOptions")) for mount in volumes}

@@ -1,7 +1,7 @@
 """Predicts the volumes that are created and deleted with containers and tasks.
 
-The engine deletes a volume with its container if the mount did not name it and no other container uses it (moby,
-``daemon/mounts.go``). The swarm removes every task's container that way.
+When a container is removed together with its volumes, the engine deletes the anonymous volumes that no other container
+uses (moby, ``daemon/mounts.go``). The swarm always removes task containers that way.
 """
 
 from __future__ import annotations
@@ -44,14 +44,16 @@ def _at(path: str) -> MountSpec:
 
 
 def anonymous_paths(mounts: Sequence[MountSpec], declared: Iterable[str]) -> list[str]:
-    """Where a new container gets anonymous volumes: mounts without a source, and ``VOLUME`` paths without a mount."""
+    """Returns the paths at which a new container gets anonymous volumes: mounts without a source, and ``VOLUME`` paths
+    without a mount.
+    """
     mounted = {posixpath.normpath(mount.target) for mount in mounts}
     own = [mount.target for mount in mounts if mount.type == "volume" and not mount.source]
     return list(dict.fromkeys((*own, *(path for path in map(posixpath.normpath, declared) if path not in mounted))))
 
 
 async def of_new_tasks(service: Service, inspector: Inspector) -> list[PredictedEffect]:
-    """Returns the image and volumes that a new task may add to whichever node the scheduler picks."""
+    """Returns effects for the image and volumes that a new task may add to the node it is scheduled on."""
     paths = anonymous_paths(service.mounts, await inspector.image_volumes(service.image) or ())
     volumes = [(mount.source, mount.target) for mount in service.mounts if mount.type == "volume" and mount.source]
     return [
@@ -64,7 +66,9 @@ async def of_new_tasks(service: Service, inspector: Inspector) -> list[Predicted
 
 
 async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[list[PredictedEffect]]:
-    """Returns, for each effect, the anonymous volumes that are deleted with the container it discards."""
+    """Returns a list parallel to ``effects``: for each effect that removes a container, the anonymous volumes that are
+    deleted with that container.
+    """
     snapshot = inspector.snapshot
     effects = await _with_containers(effects, inspector)
     by_node: dict[str, dict[str, int]] = {}
@@ -108,10 +112,10 @@ async def deleted_with(effects: Sequence[PredictedEffect], inspector: Inspector)
 
 
 async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspector) -> list[PredictedEffect]:
-    """Fills in missing container IDs.
+    """Returns ``effects`` with missing container IDs filled in by querying the tasks' nodes.
 
-    A task reports its container only after it has started. A task that is ready, or was ended before starting, may
-    still have a container with volumes.
+    A task reports its container only after it has started, but a task that is ``ready``, or was stopped before
+    starting, may already have a container with volumes.
     """
     tasks = inspector.snapshot.tasks
     discarding = [e for e in effects if e.kind == "task" and e.action is not Action.START and e.id in tasks]
@@ -134,7 +138,9 @@ async def _with_containers(effects: Sequence[PredictedEffect], inspector: Inspec
 
 
 async def _containers(inspector: Inspector, node_id: str, values: Sequence[str], by: str) -> list[Spec] | None:
-    """Lists a node's containers by filter, 50 values per request; ``None`` if the node cannot be read."""
+    """Lists a node's containers whose ``by`` (``id``, ``name`` or ``volume``) matches any of ``values``; ``None`` if
+    the node cannot be queried. Sends 50 values per request.
+    """
     containers: list[Spec] = []
     for start in range(0, len(values), 50):
         path = f"/containers/json{query(all='1', filters=filters(**{by: list(values[start : start + 50])}))}"
@@ -152,16 +158,20 @@ def _volume_names(container: Spec) -> list[str]:
 
 
 async def _is_anonymous(mount: Spec, effect: PredictedEffect, inspector: Inspector) -> bool | None:
-    """Whether a volume with a generated name is mounted anonymously; ``None`` if that is unknown."""
+    """Returns whether a mount is an anonymous volume; ``None`` if unknown.
+
+    A random 64-digit name does not prove it, because a user can mount an existing volume by that name.
+    """
     if (service := _service(effect, inspector)) is not None:
         return not any((own.source, own.target) == (mount["Name"], mount.get("Destination")) for own in service.mounts)
     return await _was_unnamed(mount, effect.container, inspector, ())
 
 
 async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs: tuple[str, ...]) -> bool | None:
-    """Follows ``--volumes-from`` to the container that created a mount: a copy counts as named if the original is.
+    """Returns whether a container's volume was created as an anonymous volume, following ``--volumes-from`` to the
+    container that created it.
 
-    Returns ``None`` if that container was removed or renamed.
+    Returns ``None`` if that container was removed or renamed. ``heirs`` has the containers already visited.
     """
     details = as_object(await inspector.read(f"/containers/{segment(container)}/json"))
     host, target = as_object(details.get("HostConfig")), mount.get("Destination")
@@ -179,7 +189,9 @@ async def _was_unnamed(mount: Spec, container: str, inspector: Inspector, heirs:
 
 
 async def _holds(container: Spec, volume: str, node_id: str, inspector: Inspector) -> bool:
-    """Whether a container surely protects a volume. One from ``--volumes-from`` may count only once it started."""
+    """Returns whether a container that mounts ``volume`` is certain to prevent its deletion. A volume inherited with
+    ``--volumes-from`` may be protected only once the container has started.
+    """
     if container.get("State") != "created":
         return True
     try:
@@ -201,20 +213,20 @@ def _deleted(cause: PredictedEffect, name: str, path: str) -> PredictedEffect:
 
 
 async def _has_none(effect: PredictedEffect, inspector: Inspector) -> bool:
-    """Whether querying the task's node can be skipped.
+    """Returns whether a task is known to have no anonymous volumes, so that its node need not be queried.
 
-    Only a digest proves that it runs the same image as this node.
+    Requires an image digest, the only proof that the task's image is the same as the local copy.
     """
     return "@" in inspector.snapshot.tasks[effect.id].image and not await _derived(effect, inspector)
 
 
 async def _derived(effect: PredictedEffect, inspector: Inspector) -> list[PredictedEffect]:
-    """The anonymous volumes of a task whose node cannot be read, without their names."""
+    """Infers the anonymous volumes of a task whose node cannot be queried. Their names are unknown."""
     service, image = _service(effect, inspector), inspector.snapshot.tasks[effect.id].image
     declared = await inspector.image_volumes(image)
     paths = anonymous_paths(service.mounts if service is not None else (), declared or ())
     volumes = [_deleted(effect, "", path) for path in paths]
     if declared is None and effect.action is not Action.REMOVE:
-        note = f"{effect.node} cannot be read, and its image is not on this node"
+        note = f"{effect.node} cannot be queried, and its image is not on this node"
         volumes.append(replace(_deleted(effect, "", ""), action=Action.UNKNOWN, certain=False, note=note))
     return volumes

@@ -1,4 +1,6 @@
-"""Predicts a plan's effects from its API writes, so that verbs with the same writes get the same prediction."""
+"""Predicts a plan's effects from the API calls that it will send, so that commands with the same calls get the same
+prediction.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,7 @@ from backends.change.predict.effects import Action, PredictedEffect, changed_fie
 from backends.change.predict.existing_data import with_missed_data
 from backends.change.predict.in_use import unless_in_use
 from backends.change.predict.inspector import Inspector
-from backends.change.service.check import subject
+from backends.change.service.check import checked_service
 from backends.change.service.defaults import normalized
 from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackRemove
@@ -22,7 +24,7 @@ from backends.change.steps import ApiCall, Compiled, filters, query, segment
 from backends.model import Kind, Network, Node, Service
 from backends.model.container import TASK_LABEL
 
-#: The writes that are understood, by their first and last path segments; ``remove`` is a DELETE.
+#: The API calls whose effects can be predicted, by their first and last path segments; ``remove`` is a DELETE.
 _ACTS = {
     **dict.fromkeys(("services", "secrets", "configs"), ("create", "update", "remove")),
     "containers": (
@@ -39,7 +41,9 @@ _ACTS = {
 
 
 async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
-    """Returns the same steps, each write with its effects. Only reads. Raises ``BackendError``."""
+    """Returns ``compiled`` with the predicted effects attached to each API call. Only sends read-only queries. Raises
+    ``BackendError``.
+    """
     predictor, initial = _Predictor(compiled, inspector), inspector.snapshot
     direct = await predictor.of_steps()
     if predictor.reaches_tasks(direct):
@@ -58,7 +62,7 @@ async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
 
 
 class _Predictor:
-    """Goes through the writes of one plan in order."""
+    """Simulates the API calls of one plan, in order, to predict their effects."""
 
     def __init__(self, compiled: Compiled, inspector: Inspector) -> None:
         self._inspector, self._snapshot = inspector, inspector.snapshot
@@ -66,24 +70,30 @@ class _Predictor:
         self._before = {target.id: as_object(target.before) for target in compiled.targets}
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
-        """Services, with the writes so far applied."""
+        """Services by name, as changed by the API calls simulated so far."""
         self._written_nodes: set[str] = set()
-        """IDs of the nodes that the swarm may write, apart from those where tasks of a network come or go."""
+        """IDs of the nodes whose swarm object the plan may cause to be updated; the swarm then re-checks the tasks on
+        those nodes. Excludes updates caused by tasks joining or leaving a network.
+        """
         self._promoted: list[Node] = []
         self._images: ImageStore | None = None
         self._new_containers: dict[str, str] = {}
-        """Names by the placeholder for their ID."""
+        """Names of new containers, keyed by their ID placeholders."""
 
     async def of_steps(self) -> list[list[PredictedEffect]]:
-        """Returns each step's direct effects on its target."""
+        """Returns, for each API call, its direct effects on the object that it targets."""
         return [[] if step.reads else await self._effects(step) for step in self._steps]
 
     def reaches_tasks(self, steps: list[list[PredictedEffect]]) -> bool:
-        """Whether these effects can have further ones on other tasks."""
+        """Returns whether the direct effects in ``steps`` involve a task or a node, and so may also affect other
+        services' tasks.
+        """
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
     def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
-        """IDs of the nodes that a replica with a named volume may leave."""
+        """Returns the IDs of the nodes where the change replaces a task that mounts a named volume, whose data may be
+        left behind.
+        """
         owners = {
             name
             for name, service in self._services.items()
@@ -120,14 +130,18 @@ class _Predictor:
         return await self._with_volumes(effects, self._starting(effects))
 
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
-        """Adds the volumes that the new tasks of these services get, and the data that they miss."""
+        """Adds effects for the volumes that new tasks of the ``starting`` services create, and for existing data that
+        those tasks cannot access.
+        """
         for service in starting:
             effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
             effects = await with_missed_data(service, effects, self._snapshot, self._inspector)
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
-        """Adds the combined side effects of all writes to the last write."""
+        """Returns the direct effects in ``steps`` plus the plan's side effects on other tasks, which are attributed to
+        its last modifying API call.
+        """
         services, snapshot = self._services, self._snapshot
         writes = [index for index, step in enumerate(self._steps) if not step.reads]
         direct = [effect for effects in steps for effect in effects]
@@ -158,7 +172,7 @@ class _Predictor:
                 return [PredictedEffect(Action.REMOVE, "service", name)]
             return [PredictedEffect(Action.REMOVE, "service", old.name, old.id), *tasks.removed(old, snapshot)]
         before, rollback = self._before.get(name, {}), params.get("rollback") == "previous"
-        old = old or subject(before, name).service
+        old = old or checked_service(before, name).service
         update = await self._spec_update(name, before, body, rollback=rollback)
         before, after, previous = update.before, update.after, update.previous
         new = self._written(after, old.id)
@@ -180,7 +194,9 @@ class _Predictor:
     async def _spec_update(
         self, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
     ) -> tasks.SpecUpdate:
-        """Reads the previous spec and the tasks' templates. Specs that are not given are the stored one."""
+        """Builds a service's ``SpecUpdate``, fetching its previous spec and the specs of its tasks. ``before`` and
+        ``after`` default to the stored spec.
+        """
         stored = await self._inspector.read(f"/services/{segment(name)}{query(insertDefaults='false')}")
         previous = as_object(nested(stored, "PreviousSpec"))
         before = as_object(nested(stored, "Spec")) if before is None else before
@@ -196,7 +212,7 @@ class _Predictor:
         return tasks.SpecUpdate(before, after, previous, templates, rollback)
 
     def _written(self, spec: Spec, id: str = "") -> Service:
-        service = subject(spec, id).service
+        service = checked_service(spec, id).service
         self._services[service.name] = service
         return service
 
@@ -222,7 +238,9 @@ class _Predictor:
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:
-        """A container joins or leaves networks: for an overlay, the swarm writes its node."""
+        """Records that a container on the target node joins or leaves ``networks``. If one of them is swarm-scoped, the
+        node is marked as updated, since the swarm then re-checks its tasks.
+        """
         resolved = (find_network(self._snapshot, name) for name in networks)
         if any(network is not None and network.is_swarm for network in resolved):
             self._written_nodes.add(self._snapshot.node_id)
@@ -287,7 +305,7 @@ class _Predictor:
                 Action.REMOVE, "image", name, node=node, certain=False, note=params.get("platforms", "")
             )
         else:
-            # All writes of a plan have the same options.
+            # All image removals in a plan have the same options.
             force, prune = bool(params.get("force")), not params.get("noprune")
             store = self._images = self._images or ImageStore(snapshot, force=force, prune_parents=prune)
             untagged, deleted = len(store.untagged), len(store.deleted)
@@ -301,7 +319,7 @@ class _Predictor:
                 yield PredictedEffect(Action.REMOVE, "image", image.name, image.image_id, node, recoverable=pullable)
 
     def _object(self, kind: Kind, act: str, name: str, body: Spec) -> Iterator[PredictedEffect]:
-        """Networks, volumes, secrets and configs."""
+        """Yields the effects of an API call that changes a network, volume, secret or config."""
         local = kind is Kind.VOLUME
         if act == "create":
             self._written_nodes.update(self._snapshot.nodes if body.get("Ingress") else ())

@@ -12,7 +12,7 @@ from backends.change.plan import Plan
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import warnings
 from backends.change.predict.writes import predicted
-from backends.change.request import Request, Several
+from backends.change.request import Request, RequestSequence
 from backends.change.run.bound import Bound
 from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
 from backends.change.run.journal import Ending
@@ -22,26 +22,27 @@ from backends.change.steps import Compiled, awaited_id
 from backends.change.verbs import verb_of
 from backends.model import Key, Snapshot
 from backends.network_survey import survey
-from backends.state.wording import listing
+from backends.state.wording import listing, plural
 
 #: Shown in the confirmation of a batch.
-ORDER = "One after the other; after a failure the rest is not changed."
+ORDER = "Applied one by one; after a failure the rest are skipped."
 
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Several changes in order, each with its changer, and one plan for all."""
+    """Several planned changes that are confirmed once and applied in order, each by the ``Changer`` for its node."""
 
     parts: tuple[tuple[Changer, Prepared], ...]
     whole: Prepared
-    """The plan that is shown and confirmed; only its parts are sent."""
+    """The combined plan, used only for display and confirmation; the individual parts are what is sent."""
 
     async def apply(
         self, on_progress: ProgressCallback, *, on_accepted: AcceptedCallback | None = None
     ) -> tuple[ChangeResult, ...]:
         """Applies the changes until one fails, and returns the results of those that were started.
 
-        A change whose response was lost is rechecked when the engine is back. Raises as ``Changer.apply`` does.
+        If a response is lost, the change is rechecked once the engine is reachable again. Raises the same exceptions as
+        ``Changer.apply``.
         """
         first = self.parts[0][0]
         first.require_writable()
@@ -49,7 +50,7 @@ class Batch:
             return await self._apply(self.tracked(operation), on_progress, on_accepted)
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
-        """Returns the parts with changers that record their progress in ``operation``."""
+        """Returns the (changer, change) pairs, with each changer set to record its progress in ``operation``."""
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
     @staticmethod
@@ -75,7 +76,9 @@ class Batch:
             changer.record_unsent(prepared, ending)
 
     def summarize(self, results: Sequence[ChangeResult]) -> str:
-        """Summarizes the results, and the changes that were not started."""
+        """Returns a message with the result of each change, and the names of the objects left unchanged after a
+        failure.
+        """
         skipped = [name for _, prepared in self.parts[len(results) :] for name in prepared.plan.request.subjects]
         texts = [end.text if not end.ok else end.message for end in results]
         if skipped:
@@ -91,11 +94,14 @@ async def apply_part(
     *,
     waits: bool = True,
 ) -> ChangeResult:
-    """Applies one change of a batch. With ``waits``, a lost response is rechecked when the engine is back."""
+    """Applies one change of a batch.
+
+    If ``waits`` is set and the response is lost, waits for the engine to become reachable and rechecks the change.
+    """
     result = await changer.apply(
         prepared, on_progress, override=prepared.plan.fatal, wait_forever=True, on_accepted=on_accepted
     )
-    if result.outcome.lost is not None and waits:
+    if result.outcome.unanswered_call is not None and waits:
         on_progress(result.message)
         result = await changer.recheck(prepared, result.outcome, on_progress, on_accepted=on_accepted) or result
     return result
@@ -109,21 +115,23 @@ def with_step_prefix(on_progress: ProgressCallback, number: int, count: int) -> 
 async def prepare_all(
     changer: Changer, requests: Sequence[Request], *, expected: Collection[Key], in_order: bool = False
 ) -> Batch | tuple[FlagError, ...]:
-    """Plans all requests, or returns the errors of the first invalid one. Read-only.
+    """Plans several requests as a batch, or returns the errors of the first invalid one. Changes nothing.
 
-    ``expected`` is as in ``Changer.prepare``. With ``in_order``, each request is planned as if only the earlier ones
-    had been applied. Raises ``BackendError`` if the engine cannot be queried.
+    ``expected`` are the objects that the user selected; see ``Changer.prepare``. With ``in_order``, each request is
+    planned as if only the earlier ones had been applied. Raises ``BackendError`` if the engine cannot be queried.
     """
     parts: list[tuple[Changer, Prepared]] = []
     seen: Snapshot | None = None
     for number, request in enumerate(requests):
         try:
-            if request.node and seen is None:  # once for all of them
+            if request.node and seen is None:  # query all nodes once for the whole batch
                 seen = (await survey(changer.cluster)).snapshot
             node_changer = await changer.for_request(request, seen if request.node else None)
         except BadCommand as refused:
             return refused.errors
-        coming = frozenset((one.noun, one.name) for one in requests[:number] if isinstance(one, DataCreate))
+        coming = frozenset(
+            (earlier.noun, earlier.name) for earlier in requests[:number] if isinstance(earlier, DataCreate)
+        )
         beside = (*requests[:number], *(() if in_order else requests[number + 1 :]))
         result = await node_changer.prepare(
             request, replace(node_changer.environment, pending=coming), expected=expected, alongside=beside
@@ -139,7 +147,9 @@ async def prepare_all(
 
 
 async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], changer: Changer) -> Prepared:
-    """Adds effects that no part causes alone: new tasks competing for capacity, and services losing all their tasks."""
+    """Adds to a batch's plan the effects that no single change causes alone: new tasks competing for capacity, and
+    services losing all their tasks.
+    """
     compiled = whole.compiled
     writes = tuple(step for step in compiled.writes if step.parsed.collection in ("services", "nodes"))
     if sum(any(effect.kind == "task" for effect in step.effects) for step in writes) < 2:
@@ -164,9 +174,9 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
 
 
 def merge_plans(parts: Sequence[Prepared]) -> Prepared:
-    """Joins several plans into one."""
+    """Merges the plans of several changes into one, for display and confirmation."""
     first, plans = parts[0], [part.plan for part in parts]
-    request = Several(parts=tuple(plan.request for plan in plans))
+    request = RequestSequence(parts=tuple(plan.request for plan in plans))
     compiled = Compiled(
         request,
         tuple(step for part in parts for step in part.compiled.steps),
@@ -177,7 +187,7 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
     shared = set.intersection(*(set(plan.facts) for plan in plans))
     facts = [fact for fact in first.plan.facts if fact in shared]
     facts += [
-        (word, f"{_name(plan)}: {text}") for plan in plans for word, text in plan.facts if (word, text) not in shared
+        (label, f"{_name(plan)}: {text}") for plan in plans for label, text in plan.facts if (label, text) not in shared
     ]
     whole = Plan(
         _title(plans, _node_names(parts)),
@@ -187,7 +197,7 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         _drains(drains) if drains else None,
         tuple(dict.fromkeys(text for plan in plans for text in plan.cautions)),
         tuple(facts),
-        tuple(replace(value, what=f"{_name(plan)}: {value.what}") for plan in plans for value in plan.values),
+        tuple(replace(value, label=f"{_name(plan)}: {value.label}") for plan in plans for value in plan.values),
         request=request,
         command=" && ".join(plan.command for plan in plans),
         findings=tuple(dict.fromkeys(finding for plan in plans for finding in plan.findings)),
@@ -204,20 +214,20 @@ def _name(plan: Plan) -> str:
 
 def _drains(drains: Sequence[Drain]) -> Drain:
     return Drain(
-        tuple(node for one in drains for node in one.nodes),
-        tuple(moved for one in drains for moved in one.moved),
-        tuple(text for one in drains for text in one.standalone),
-        all(one.tasks_listed for one in drains),
-        sum(one.memory for one in drains),
-        min(one.free for one in drains),
-        tuple(dict.fromkeys(name for one in drains for name in one.full_networks)),
+        tuple(node for each in drains for node in each.nodes),
+        tuple(moved for each in drains for moved in each.moved),
+        tuple(text for each in drains for text in each.standalone),
+        all(each.tasks_listed for each in drains),
+        sum(each.memory for each in drains),
+        min(each.free for each in drains),
+        tuple(dict.fromkeys(name for each in drains for name in each.full_networks)),
     )
 
 
 def _node_names(parts: Sequence[Prepared]) -> str:
-    """Lists the nodes that the node-local changes apply to."""
-    local = [one for one in parts if verb_of(one.plan.request).is_node_local(one.plan.request, one.snapshot)]
-    return listing([*dict.fromkeys(one.snapshot.node_name(one.snapshot.node_id) for one in local)])
+    """Returns the names of the nodes that a batch's node-local changes apply to, as a list for display."""
+    local = [part for part in parts if verb_of(part.plan.request).is_node_local(part.plan.request, part.snapshot)]
+    return listing([*dict.fromkeys(part.snapshot.node_name(part.snapshot.node_id) for part in local)])
 
 
 def _title(plans: Sequence[Plan], nodes: str = "") -> str:
@@ -237,5 +247,5 @@ def _title(plans: Sequence[Plan], nodes: str = "") -> str:
         # ``Remove image nginx on worker-1``
         verbs.add(plan.title.partition(f" {names[0]}")[0].removesuffix(f" {noun}") if names else plan.title)
     count = sum(len(plan.request.subjects) or 1 for plan in plans)
-    what = f"{verbs.pop()} {count} {noun}s" if len(verbs) == 1 else f"{len(plans)} changes"
-    return f"{what} on {nodes}" if nodes else what
+    action = f"{verbs.pop()} {plural(count, noun)}" if len(verbs) == 1 else f"{len(plans)} changes"
+    return f"{action} on {nodes}" if nodes else action

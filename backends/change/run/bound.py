@@ -1,4 +1,4 @@
-"""Binds a change to object IDs, so that it applies to the objects the user selected or to none.
+"""Binds a change to object IDs, so that it can only affect the objects that the user selected.
 
 Plans and displayed commands keep the names; IDs replace them when a request is sent. An object that was removed and
 recreated under the same name is a different object. Volumes and image tags have no ID to send, so they are looked up
@@ -22,15 +22,14 @@ from backends.errors import NotFound
 from backends.model import Key, Kind, Snapshot
 
 NamedObject = tuple[Kind, str]
-"""An object's kind and the name a request uses for it."""
+"""An object's kind and the name by which a request refers to it."""
 Bound = Mapping[NamedObject, str]
-"""The ID of each object that a request names, where known."""
+"""Maps each object that a request names to the ID that the name resolved to when the change was planned."""
 
 _KINDS = {Source(kind): Kind(kind) for kind in ("service", "node", "network", "container", "secret", "config")}
 
 
 def named_objects(request: Request) -> tuple[NamedObject, ...]:
-    """The objects that a request names in its arguments."""
     sources = verb_of(request).sources
     objects = []
     for number, word in enumerate(request.arguments if sources else ()):
@@ -49,8 +48,8 @@ def bind_one(target: NamedObject, snapshot: Snapshot) -> str:
 
 def bind(request: Request, snapshot: Snapshot) -> Bound:
     """Resolves the names in a request to their current IDs."""
-    ids = {one: bind_one(one, snapshot) for one in named_objects(request)}
-    return MappingProxyType({one: id for one, id in ids.items() if id})
+    ids = {target: bind_one(target, snapshot) for target in named_objects(request)}
+    return MappingProxyType({target: id for target, id in ids.items() if id})
 
 
 def keys_of(bound: Bound) -> tuple[Key, ...]:
@@ -72,19 +71,22 @@ def stale_target_message(request: Request, snapshot: Snapshot, expected: Collect
 
 
 def removed_message(name: str, *, recreated: bool = False) -> str:
-    """Returns the message for an object that no longer exists. ``recreated``: another object now has its name."""
-    return f"{name} was removed{' and created again' if recreated else ''} meanwhile; nothing was sent."
+    """Returns the message for a removed object. ``recreated`` means that another object now has its name."""
+    return f"{name} was removed{' and recreated' if recreated else ''} in the meantime; nothing was sent."
 
 
 class BoundEngine:
-    """A ``Lookup`` that addresses a change's objects by their bound IDs instead of by name."""
+    """Wraps an engine client and replaces object names in API calls with the IDs that they had when the change was
+    planned.
+    """
 
     def __init__(
         self, engine: Lookup, bound: Bound, now: Callable[[], Snapshot], planned: Snapshot | None = None
     ) -> None:
-        """``now`` returns the current snapshot, used to detect a recreated object.
+        """Wraps ``engine``.
 
-        ``planned`` is the plan's snapshot.
+        ``now`` returns the current snapshot, used to detect an object that was recreated under the same name.
+        ``planned`` is the snapshot that the plan was based on.
         """
         self._engine, self._bound, self._now = engine, bound, now
         self._identities = Identities(engine, planned) if planned is not None else None
@@ -94,14 +96,16 @@ class BoundEngine:
         return self._engine.api_version
 
     async def call(self, method: str, path: str, *, body: Json = None, **more: Any) -> Json:
-        """Makes one call. If its object no longer exists, the error names it."""
+        """Sends an API call with names replaced by IDs. If the target object no longer exists, the error includes its
+        name.
+        """
         path, body = self._with_ids(method, path, body)
         try:
             if method == "DELETE" and self._identities is not None:
                 return await self._identities.delete(path, **more)
             return await self._engine.call(method, path, body=body, **more)
         except NotFound as error:
-            missing = next((one for one, id in self._bound.items() if id in error.original), None)
+            missing = next((target for target, id in self._bound.items() if id in error.original), None)
             if method == "GET" or missing is None:
                 raise
             recreated = bind_one(missing, self._now()) not in ("", self._bound[missing])

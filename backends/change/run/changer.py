@@ -18,7 +18,7 @@ from backends.api import Cluster, Engine, Filters
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
-from backends.change.cli.secrets import is_whole, redacted_text
+from backends.change.cli.secrets import has_no_redactions, redacted_text
 from backends.change.line import redacted_line
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
@@ -41,8 +41,8 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
-from backends.change.run.report import ChangeResult, build_result, subject
-from backends.change.run.send import recheck, send
+from backends.change.run.report import ChangeResult, build_result, target_label
+from backends.change.run.send import recheck, send, with_outcome
 from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
@@ -59,62 +59,65 @@ from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing,
 ProgressCallback = Callable[[str], None]
 """Called with a status message whenever the progress changes."""
 AcceptedCallback = Callable[[Outcome, tuple[Goal, ...]], None]
-"""Called when the engine has accepted a change, with the goals that are watched from then on."""
+"""Called when the engine has accepted a change, with the target states (such as a converged service) that are then
+waited for.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """A plan with all its lookups done, ready to be sent."""
+    """A planned change whose API calls have been built, ready to be sent."""
 
     plan: Plan
     snapshot: Snapshot
-    """The snapshot of the plan, with the tasks from before the change."""
+    """The snapshot that the plan is based on, with the tasks from before the change."""
     entry: JournalEntry
-    """The journal entry before it is sent."""
+    """The journal entry in its initial state, before the change is sent."""
     bound: Bound = field(default_factory=dict)
-    """IDs of the objects it names. The change applies to these even if the names are later reused."""
+    """IDs of the target objects. The change applies to these even if their names are later reused."""
 
     @property
     def keys(self) -> tuple[Key, ...]:
-        """The objects that it names."""
         return keys_of(self.bound)
 
     @property
     def compiled(self) -> Compiled:
-        """The calls to send."""
+        """The API calls that carry out the change."""
         assert self.plan.compiled is not None
         return self.plan.compiled
 
     @property
     def changes(self) -> bool:
-        """True if a write would be sent."""
+        """True if applying the plan would send any API call that changes something."""
         return bool(self.compiled.writes)
 
 
 @dataclass(frozen=True, slots=True)
 class Changer:
-    """Makes changes on the engine of one cluster."""
+    """Applies changes to one cluster."""
 
     cluster: Cluster
     journal: Journal
     context: str = ""
-    """Name of the cluster in the journal."""
+    """The docker context or engine address that identifies this cluster in the journal of changes."""
     readonly: bool | str = False
-    """Refuses every change. A string gives the reason."""
+    """If set, every change is refused. A string value gives the reason."""
     now: Callable[[], float] = time.time
-    """Seconds since the epoch."""
+    """Returns the current time in seconds since the epoch."""
     clock: Clock = field(default_factory=SystemClock)
-    """Clock for waiting."""
+    """Clock used for sleeps and timeouts."""
     node_id: str = ""
-    """The node that changes are made on; empty means the node of the cluster's engine."""
+    """ID of the target node; empty for the node of the cluster's primary engine."""
     node_engine: Engine | None = None
-    """The engine of another node."""
+    """The target node's engine; ``None`` if the target is the primary engine."""
     everywhere: bool = False
     """True to query every node for its networks and containers before planning."""
     recent_snapshot: Snapshot | None = None
-    """A fresh snapshot of all nodes, shared by several changes."""
+    """A recently fetched snapshot of all nodes, so that the changes of a batch need not each query them again."""
     tracker: Tracker | None = None
-    """Records the writes if they are part of a multi-step change."""
+    """If the change is part of a multi-step operation, records its API calls so that an interrupted operation can be
+    finished or undone.
+    """
 
     @property
     def engine(self) -> Engine:
@@ -122,10 +125,10 @@ class Changer:
         return self.node_engine or self.cluster.engine
 
     async def for_request(self, request: Request, recent_snapshot: Snapshot | None = None) -> Changer:
-        """Returns the changer for a request's node, or for the node that has its objects, connecting to it if
-        necessary.
+        """Returns a ``Changer`` for the node on which a request must run, connecting to that node if necessary.
 
-        Raises ``BackendError``, and ``BadCommand`` if the node is unknown or ambiguous.
+        This is ``request.node``, or else the node that has the request's objects. Raises ``BackendError``, and
+        ``BadCommand`` if the node is unknown or ambiguous.
         """
         verb, snapshot = verb_of(request), self.cluster.snapshot
         node_id = ""
@@ -139,7 +142,9 @@ class Changer:
                 )
             node_id = node.id
         elif verb.node is not None:
-            if verb.alone and any(unlisted_nodes(snapshot, kind) for kind, _ in named_objects(request)):
+            if verb.needs_target_node_only and any(
+                unlisted_nodes(snapshot, kind) for kind, _ in named_objects(request)
+            ):
                 recent_snapshot = (await survey(self.cluster, kinds=verb.needs)).snapshot
             owner_id = verb.node(request, recent_snapshot or snapshot)
             if owner_id is None and snapshot.nodes and recent_snapshot is None:
@@ -147,11 +152,15 @@ class Changer:
                 owner_id = verb.node(request, recent_snapshot)
             node_id = owner_id or ""
         own = node_id in ("", snapshot.node_id)
-        if own and (verb.alone or (recent_snapshot is None and verb.node is None)):
+        if own and (verb.needs_target_node_only or (recent_snapshot is None and verb.node is None)):
             return self
         engine = None if own else await self.cluster.engine_at(node_id)
         return replace(
-            self, node_id=node_id, node_engine=engine, everywhere=not verb.alone, recent_snapshot=recent_snapshot
+            self,
+            node_id=node_id,
+            node_engine=engine,
+            everywhere=not verb.needs_target_node_only,
+            recent_snapshot=recent_snapshot,
         )
 
     def require_writable(self) -> None:
@@ -159,8 +168,8 @@ class Changer:
         if self.readonly:
             raise ReadOnly(self.readonly)
 
-    async def survey(self, request: Request) -> Snapshot:
-        """Reloads the objects that a request's plan depends on. Raises ``BackendError``."""
+    async def fetch_snapshot(self, request: Request) -> Snapshot:
+        """Returns a snapshot with fresh data for the objects that a request depends on. Raises ``BackendError``."""
         if self.everywhere:
             snapshot = self.recent_snapshot or (await survey(self.cluster)).snapshot
             snapshot = await self._with_aliases(request, await self._seen_from_node(snapshot))
@@ -170,13 +179,14 @@ class Changer:
         return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
-        """Lists the objects again, according to the engine's role.
+        """Returns a snapshot with fresh lists of the objects that a request needs, as far as the engine's swarm role
+        allows.
 
-        The feed is late to notice a new role after a lock, unlock, promotion or demotion. ``/info`` is slow, so it is
-        read only if the role is in doubt.
+        The cached role may be outdated after a lock, unlock, promotion or demotion. ``/info`` is slow, so it is fetched
+        only if the role is uncertain.
         """
         snapshot = await self._seen_from_node(self.cluster.snapshot)
-        if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).alone):
+        if snapshot.engine is None or not (snapshot.is_manager or verb_of(request).needs_target_node_only):
             snapshot = await self._with_info(snapshot)
         try:
             return await self._with_listings(request, snapshot)
@@ -203,9 +213,9 @@ class Changer:
         )
 
     async def _seen_from_node(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot with the target engine's info, whose API version and image store apply.
+        """Returns the snapshot as seen from the target node, with that engine's ``/info`` (API version, image store).
 
-        A manager's info is read again, since it may have been demoted.
+        A manager's info is refetched, since it may have been demoted.
         """
         info = snapshot.engines.get(self.node_id)
         if self.node_engine is not None and (info is None or info.swarm.control_available):
@@ -213,7 +223,9 @@ class Changer:
         return seen_from(snapshot, self.node_id)
 
     async def _with_owners(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Adds the services and tasks that own a request's containers. Only a manager can list them."""
+        """Returns the snapshot plus the services and tasks that a request's containers belong to. Only a manager can
+        list them.
+        """
         containers = (find_container(snapshot, name) for kind, name in named_objects(request) if kind is Kind.CONTAINER)
         ids = sorted({container.service_id for container in containers if container and container.service_id})
         if not ids or not self.cluster.snapshot.is_manager or self.cluster.snapshot.manager_problem:
@@ -224,7 +236,7 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
-        """Adds the tasks of other services that a change may affect."""
+        """Returns the snapshot plus the tasks of services that a change does not target but may affect."""
         own, manager = self.cluster.snapshot, self.cluster.engine
         if not own.is_manager or own.manager_problem:
             return snapshot
@@ -239,7 +251,7 @@ class Changer:
         return await _with_history_limit(await _with_tasks_of(ids, snapshot, manager), manager) if ids else snapshot
 
     async def _with_tasks(self, request: Request, snapshot: Snapshot, at: float) -> Snapshot:
-        """Adds the current tasks of the services that a request changes."""
+        """Returns the snapshot plus the current tasks of the services that a request changes."""
         if Kind.TASK not in verb_of(request).needs or not snapshot.is_manager:
             return snapshot
         names = set(request.subjects)
@@ -255,7 +267,7 @@ class Changer:
         return fold(snapshot, [_listing(Kind.TASK, tasks, at, snapshot, frozenset(ids))]).snapshot
 
     async def _with_aliases(self, request: Request, snapshot: Snapshot) -> Snapshot:
-        """Adds the network aliases of a request's container, which listings omit."""
+        """Returns the snapshot plus the network aliases of a request's container, which container listings omit."""
         name = next((name for kind, name in named_objects(request) if kind is Kind.CONTAINER), "")
         container = find_container(snapshot, name) if name else None
         if container is None:
@@ -280,14 +292,14 @@ class Changer:
         expected: Collection[Key],
         alongside: Sequence[Request] = (),
     ) -> Prepared | tuple[FlagError, ...]:
-        """Plans and compiles a request. Read-only.
+        """Builds the plan and API calls for a request, or returns its errors. Changes nothing.
 
         ``expected`` are the objects the user selected: it is an error if a name no longer resolves to one of them.
         ``alongside`` are the other requests of the same batch. Raises ``BackendError`` if the engine cannot be queried.
         """
         env = env or self.environment
-        snapshot = await self.survey(request)
-        # On our own engine the plain command means the same.
+        snapshot = await self.fetch_snapshot(request)
+        # On the primary engine, the command means the same without ``-H``.
         request = replace(request, node=snapshot.node_name(self.node_id) if self.node_engine is not None else "")
         stale = stale_target_message(request, snapshot, expected)
         if stale:
@@ -314,12 +326,14 @@ class Changer:
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
-        """Plans the merge of two conflicting changes (``Outcome.retry``)."""
-        snapshot = await self.survey(compiled.request)
+        """Plans the retry of an update that conflicted with a concurrent one. ``compiled`` is ``Outcome.retry``, which
+        merges both updates.
+        """
+        snapshot = await self.fetch_snapshot(compiled.request)
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
 
     def inspector(self, snapshot: Snapshot) -> Inspector:
-        """Returns an inspector for one prediction."""
+        """Creates the ``Inspector`` that queries the engines to predict the effects of one change."""
         return Inspector(snapshot, self.engine, self.cluster.engine_at, self._with_other_tasks)
 
     def _prepared(self, planned: Plan, snapshot: Snapshot) -> Prepared:
@@ -327,15 +341,16 @@ class Changer:
         assert compiled is not None
         undo = redacted_line(planned.undo.request) if planned.undo.request is not None else ""
         bound, verb = bind(planned.request, snapshot), verb_of(planned.request)
-        where = f" on {snapshot.node_name(self.node_id)}" if self.node_engine is not None else ""
+        on_node = f" on {snapshot.node_name(self.node_id)}" if self.node_engine is not None else ""
         entry = replace(
             new_entry(planned.request, self.context, self.now(), snapshot),
-            what=subject(planned.request) + where,
+            what=target_label(planned.request) + on_node,
             told=tuple(redacted_text(text) for text in planned.lines),
+            warnings=tuple(redacted_text(text) for text in planned.all_warnings),
             sent=tuple(f"{step.method} {step.path}" for step in compiled.steps),
             # A line without its secrets cannot be run.
-            undo=undo if is_whole(undo) else "",
-            lost=planned.undo.note if is_whole(undo) else "the previous values are secrets, and are not kept",
+            undo=undo if has_no_redactions(undo) else "",
+            lost=planned.undo.note if has_no_redactions(undo) else "the previous values are secrets and are not stored",
             node=snapshot.node_id if verb.is_node_local(planned.request, snapshot) else "",
             objects=tuple(f"{key.kind}/{key.id}" for key in keys_of(bound)),
         )
@@ -387,12 +402,16 @@ class Changer:
 
     @property
     def environment(self) -> CommandEnvironment:
-        """The local environment that plans read."""
+        """The local inputs, such as environment variables and files, that docker commands may read while they are
+        planned.
+        """
         state = str(self.journal.path.parent) if self.journal.path is not None else ""
         return CommandEnvironment(api_version=self.engine.api_version, state=state)
 
     def goals(self, prepared: Prepared, outcome: Outcome) -> tuple[Goal, ...]:
-        """Returns the goals to watch once the engine has accepted the change."""
+        """Returns the target states to wait for once the engine has accepted the change, such as a converged service or
+        a drained node.
+        """
         return watches(outcome, prepared.compiled, prepared.snapshot) if is_watched(prepared.plan.request) else ()
 
     async def follow(
@@ -404,10 +423,10 @@ class Changer:
         *,
         wait_forever: bool = False,
     ) -> ChangeResult:
-        """Waits until a change has converged or failed, and journals the result.
+        """Waits until a change has converged or failed, and records the result in the journal.
 
-        ``wait_forever`` keeps waiting while the engine does not respond. The caller must keep the data that the goals
-        need up to date.
+        With ``wait_forever``, there is no timeout for an unresponsive engine. The caller must keep the snapshot up to
+        date for the objects in ``goals`` (see ``interest_for``).
         """
         statuses: tuple[Convergence, ...] = ()
         last_text = ""
@@ -442,7 +461,7 @@ class Changer:
         wait_forever: bool = False,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult:
-        """Sends a change once and waits until it has converged. Raises as ``submit`` does."""
+        """Sends a change once and waits until it has converged. Raises the same exceptions as ``submit``."""
         outcome = await self.submit(prepared, override=override, on_progress=on_progress)
         goals = self.goals(prepared, outcome)
         if on_accepted is not None and outcome.state is OutcomeState.DONE:
@@ -457,9 +476,10 @@ class Changer:
         *,
         on_accepted: AcceptedCallback | None = None,
     ) -> ChangeResult | None:
-        """Waits until the engine is back with quorum, then checks whether a change with an unknown outcome was applied.
+        """Waits until the engine is reachable and has quorum, then checks whether a change with an unknown outcome was
+        applied.
 
-        Sends nothing. Returns ``None`` if the outcome is still unknown.
+        Changes nothing. Returns ``None`` if the outcome is still unknown.
         """
         await self.wait_until_available()
         engine = BoundEngine(self.engine, prepared.bound, lambda: self.cluster.snapshot)
@@ -495,13 +515,13 @@ class Changer:
         self.journal.append(prepared.entry.ended(ending, "Nothing was sent."))
 
     def _close(self, prepared: Prepared, result: ChangeResult) -> None:
-        entry = result.outcome.entry or prepared.entry
+        entry = with_outcome(result.outcome.entry or prepared.entry, result.outcome)
         with contextlib.suppress(OSError):  # the start is journaled; a full disk does not undo the change
             self.journal.append(entry.ended(result.ending, result.message, result.seconds))
 
 
 async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager: Engine) -> Snapshot:
-    """Lists the tasks of some services again. The filter fails on a removed service; then all tasks are listed."""
+    """Reloads the tasks of these services. Falls back to listing all tasks if the filter fails on a removed service."""
     wanted = set(service_ids)
     try:
         tasks = await manager.list(Kind.TASK, {"service": list(service_ids)})
@@ -512,7 +532,9 @@ async def _with_tasks_of(service_ids: Sequence[str], snapshot: Snapshot, manager
 
 
 async def _with_history_limit(snapshot: Snapshot, manager: Engine) -> Snapshot:
-    """The limit of the task history decides which past tasks a new one deletes."""
+    """Returns the snapshot with fresh swarm settings. Their task history limit determines which past tasks are deleted
+    when a new task is created.
+    """
     return replace(snapshot, swarm=await manager.swarm())
 
 

@@ -1,6 +1,6 @@
-"""Identifies things that have no ID: volumes, image names and written specs.
+"""Computes substitute IDs for volumes, image names and the specs sent to the engine, which have no ID of their own.
 
-Volumes and images are removed only if their names still refer to what was planned.
+A volume or image is removed only if its name still refers to the object in the plan.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from backends.wire import rfc3339
 #: HTTP's status for a request whose precondition failed.
 _PRECONDITION_FAILED = 412
 
-#: Fields that cannot identify a write, because the engine replaces them or does not return them.
+#: Fields that cannot identify a request body, because the engine replaces them or does not return them.
 _NOT_COMPARED = frozenset({"Data", "SecretID", "ConfigID"})
 
 
@@ -31,7 +31,10 @@ def digest(spec: object) -> str:
 
 
 def fingerprint(collection: str, value: Json, api_version: str = "") -> str:
-    """A digest that is the same for the body of a write and for the inspected object that results from it."""
+    """Returns a hash of an object's spec, used to recognize whether a create or update request was applied.
+
+    ``value`` is either the request body or the object's inspect response; both give the same hash.
+    """
     body = as_object(value)
     spec = as_object(body.get("Spec") or body.get("Config") or body)
     if collection == "services":
@@ -44,7 +47,9 @@ def fingerprint(collection: str, value: Json, api_version: str = "") -> str:
 
 
 def _comparable(value: Any, key: str = "") -> Any:
-    """Drops zero values, as the engine does, and the targets of networks, whose names it replaces by IDs."""
+    """Returns a spec without the parts that the engine does not store as sent: zero values, list order, and network
+    targets (whose names the engine replaces with IDs).
+    """
     if isinstance(value, list):
         return sorted(json.dumps(_comparable(item, key), sort_keys=True) for item in value)
     if not isinstance(value, dict) or key == "Labels":
@@ -63,7 +68,9 @@ def planned_identity(snapshot: Snapshot, collection: str, name: str) -> str:
 
 
 def inspected_identity(collection: str, inspected: Json) -> str:
-    """The same as ``planned_identity``, from the engine's response."""
+    """Returns a substitute ID for a volume or image from its inspect response, for comparison with
+    ``planned_identity``.
+    """
     body = as_object(inspected)
     if collection != "volumes" or not body:
         return str(body.get("Id", "")) if collection == "images" else ""
@@ -77,7 +84,9 @@ def _own_volume(snapshot: Snapshot, name: str) -> Volume | None:
 
 
 class Identities:
-    """Sends the ``DELETE`` calls of one change."""
+    """Sends the ``DELETE`` requests of one change, first checking that a volume or image name still refers to the
+    planned object.
+    """
 
     def __init__(self, engine: Lookup, planned: Snapshot) -> None:
         self._engine, self._planned = engine, planned
@@ -86,7 +95,10 @@ class Identities:
         """Tags that earlier calls of this change removed."""
 
     async def delete(self, path: str, **more: Any) -> Json:
-        """Raises ``ApiError`` without deleting if the object is not the planned one or cannot be inspected."""
+        """Sends a ``DELETE`` after verifying the identity of a volume or image.
+
+        Raises ``ApiError`` without deleting if the object is not the one in the plan or cannot be inspected.
+        """
         parsed = ApiCall("DELETE", path).parsed
         collection, name = parsed.collection, parsed.name
         if collection in ("volumes", "images"):
@@ -98,7 +110,7 @@ class Identities:
             except BackendError as error:
                 problem = f"could not be checked again ({str(error).rstrip('.')})"
             if problem:
-                hint = "Do it again to see the plan as it is now."
+                hint = "Run the command again to see the current plan."
                 raise ApiError(f"{name} {problem}; it was not removed.", status=_PRECONDITION_FAILED, hint=hint)
         response = await self._engine.call("DELETE", path, **more)
         if isinstance(response, list):
@@ -112,16 +124,16 @@ class Identities:
             return "" if nested(current, "ClusterVolume", "ID") == name else "was created after the plan"
         same = inspected_identity("volumes", current) == planned
         # Docker 20.10 reports the last change of a volume's top directory as its creation.
-        return "" if same else "was created again or written to after the plan"
+        return "" if same else "was recreated or written to after the plan"
 
     def _image(self, name: str, current: Json) -> str:
         self._images = self._images or ImageStore(self._planned)
         image_id = self._images.resolve(name)[0]
         if nested(current, "Id") != image_id:
-            return "names another image than in the plan"
+            return "refers to a different image than planned"
         # The set of tags decides whether the image itself is deleted.
         planned, tags = (
             {tag for tag in names if "@" not in tag} - self._untagged
             for names in (self._images.names[image_id], nested(current, "RepoTags") or ())
         )
-        return "" if tags == planned else "has other tags than in the plan"
+        return "" if tags == planned else "has different tags than planned"

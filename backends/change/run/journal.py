@@ -38,30 +38,30 @@ _LOCK_TIMEOUT = 2.0
 _KINDS = frozenset(map(str, Kind))
 
 UnwritableHandler = Callable[[OSError], Awaitable[bool]]
-"""Asks whether to send a change that cannot be written to the journal."""
+"""Callback that asks the user whether to send a change that cannot be written to the journal."""
 
 
 class Ending(StrEnum):
     """State of a change in the journal."""
 
     SENT = "sent"
-    """About to be sent. As a final state, it means that the program exited before the response."""
+    """The change is about to be sent. As a final state, it means that the program exited before the response."""
     ACCEPTED = "taken"
-    """The engine accepted it. As a final state, it means that it was not watched to completion."""
+    """The engine accepted the change. As a final state, it means that the change was not watched to completion."""
     DONE = "done"
-    """Converged, or nothing to wait for."""
+    """The change converged, or there was nothing to wait for."""
     FAILING = "failing"
-    """The engine accepted it, but its tasks do not run."""
+    """The engine accepted the change, but the tasks are not running."""
     REFUSED = "refused"
-    """The engine rejected all or part of it."""
+    """The engine rejected all or part of the change."""
     CONFLICT = "conflict"
     """Someone else changed the same object in the meantime; nothing was overwritten."""
     CANCELLED = "cancelled"
-    """Not confirmed; nothing was sent."""
+    """The user did not confirm the change; nothing was sent."""
     UNKNOWN = "unknown"
-    """Sent, but there was no response."""
+    """The change was sent, but the engine did not respond."""
     DRY = "dry run"
-    """Only planned."""
+    """The change was planned but not sent."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,45 +71,48 @@ class JournalEntry:
     time: float
     """Seconds since the epoch."""
     context: str
-    """The docker context, or the endpoint."""
+    """Name of the docker context in which the change was made, or else the engine's address."""
     line: str
     """The equivalent docker command."""
     outcome: str
-    """An ``Ending`` value, or an unknown value from another version."""
+    """State of the change: an ``Ending`` value, or any other string if another version of dnet-tui wrote the entry."""
     detail: str = ""
     """The outcome's message."""
     id: str = ""
     """ID of the change, shared by all its entries; the last entry wins."""
     what: str = ""
-    """Kind and name of what it changes: ``service web``."""
+    """Kind and name of the target object: ``service web``."""
     seconds: float = 0.0
-    """Seconds until it had converged."""
+    """Seconds until the change converged."""
     told: tuple[str, ...] = ()
-    """Summary lines of its plan."""
+    """Summary lines of the change's plan."""
     sent: tuple[str, ...] = ()
-    """The requests, ``POST /services/create``."""
+    """The API requests, such as ``POST /services/create``."""
     undo: str = ""
-    """The docker command that undoes it, if any."""
+    """The docker command that undoes the change, if any."""
     lost: str = ""
-    """Why it cannot be undone."""
+    """The reason why the change cannot be undone."""
     swarm: str = ""
     """ID of the target swarm; empty on a standalone engine, or on a worker that does not know it."""
     engine: str = ""
-    """ID of the target engine. Like ``swarm``, empty in format 1."""
+    """ID of the target engine. This field and ``swarm`` are empty in entries of journal format 1."""
     node: str = ""
     """ID of the target node, for node-local changes."""
     objects: tuple[str, ...] = ()
     """Changed objects as ``service/ID``, so that undo ignores other objects with the same name."""
+    warnings: tuple[str, ...] = ()
+    """Warnings from the change's plan and from the engine."""
+    partial: bool = False
+    """True if some requests were applied before a refusal or a conflict."""
 
     @property
     def keys(self) -> tuple[Key, ...]:
-        """Keys of the objects that it changed."""
         pairs = (text.partition("/") for text in self.objects)
         return tuple(Key(Kind(kind), id) for kind, _, id in pairs if kind in _KINDS)
 
     def belongs_to(self, snapshot: Snapshot) -> bool | None:
         """Whether the change was made in the snapshot's swarm or standalone engine; ``None`` if the entry does not
-        record it.
+        record where it was made.
         """
         swarm, engine = cluster_ids(snapshot)
         if self.swarm and swarm:
@@ -117,12 +120,11 @@ class JournalEntry:
         return self.engine == engine if self.engine else None
 
     def ended(self, outcome: str, detail: str = "", seconds: float = 0.0) -> JournalEntry:
-        """Returns a copy with the outcome set."""
         return replace(self, outcome=str(outcome), detail=redacted_text(detail), seconds=round(seconds, 1))
 
 
 def new_entry(request: Request, context: str, now: float, snapshot: Snapshot | None = None) -> JournalEntry:
-    """Returns the redacted entry for a change that is about to be sent. ``snapshot`` is the target engine's."""
+    """Returns the redacted entry for a change that is about to be sent. ``snapshot`` identifies the target engine."""
     swarm, engine = cluster_ids(snapshot) if snapshot is not None else ("", "")
     line = redacted_line(request)
     return JournalEntry(now, context, line, Ending.SENT.value, id=uuid4().hex[:12], swarm=swarm, engine=engine)
@@ -136,23 +138,27 @@ def cluster_ids(snapshot: Snapshot) -> tuple[str, str]:
 
 
 class JournalWriteError(OSError):
-    """A change was not sent because it could not be journaled."""
+    """A change was not sent because it could not be written to the journal."""
 
     def __str__(self) -> str:
         return folders.write_error_message(self.filename, self)
 
 
 class Journal:
-    """A journal file that several processes can use at once. With path ``None`` (the demo), entries stay in memory."""
+    """The log file of all changes, which several processes can use at once. If the path is ``None``, as in demo mode,
+    entries stay in memory.
+    """
 
     def __init__(self, path: Path | None, on_unwritable: UnwritableHandler | None = None) -> None:
-        """``on_unwritable`` decides whether to send a change that cannot be journaled. Without it, nothing is sent."""
+        """``on_unwritable`` decides whether to send a change that cannot be written to the journal; by default such a
+        change is not sent.
+        """
         self._path, self._on_unwritable = path, on_unwritable
         self._entries: list[JournalEntry] = []
 
     @property
     def path(self) -> Path | None:
-        """Path of the file; ``None`` in memory."""
+        """Path of the journal file; ``None`` for an in-memory journal."""
         return self._path
 
     def append(self, entry: JournalEntry) -> None:
@@ -174,9 +180,9 @@ class Journal:
             raise JournalWriteError(error.errno, error.strerror, str(self._path)) from error
 
     async def record_start(self, entry: JournalEntry) -> None:
-        """Journals a change that is about to be sent.
+        """Appends the entry for a change that is about to be sent.
 
-        Raises ``OSError`` on failure, unless the user chooses to send it anyway.
+        Raises ``OSError`` if the journal cannot be written, unless the user chooses to send the change anyway.
         """
         try:
             self.append(entry)
@@ -185,7 +191,9 @@ class Journal:
                 raise
 
     def _rotate(self) -> None:
-        """Rotates the file if it is full."""
+        """Renames the journal to the next numbered file, such as ``journal-2.jsonl``, once it has reached
+        ``_MAX_SIZE``.
+        """
         assert self._path is not None
         with contextlib.suppress(FileNotFoundError):
             if self._path.stat().st_size >= _MAX_SIZE:
@@ -222,9 +230,9 @@ class Journal:
 
 @contextlib.contextmanager
 def _write_lock(lock: Path) -> Iterator[bool]:
-    """Acquires the write lock; yields ``False`` if locking is unavailable or times out.
+    """Locks the journal for writing; yields ``False`` if locking is unavailable or times out.
 
-    Lines stay intact even without the lock, because each is a single append.
+    Journal lines stay intact even without the lock, because each is a single append.
     """
     try:
         descriptor = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
@@ -251,7 +259,7 @@ def _write_lock(lock: Path) -> Iterator[bool]:
 
 
 def _add(path: Path, data: bytes) -> None:
-    """Appends one line, completely or not at all."""
+    """Appends one line; a partial write is rolled back."""
     descriptor = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
         # A file that was there before may be readable by others.

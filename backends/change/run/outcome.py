@@ -18,13 +18,14 @@ class OutcomeState(StrEnum):
     """State of a change after it was sent."""
 
     DONE = "done"
-    """The engine accepted it; convergence is watched separately."""
+    """The engine accepted the change; convergence is watched separately."""
     REFUSED = "refused"
-    """The engine rejected all or part of it."""
+    """The engine rejected all or part of the change."""
     CONFLICT = "conflict"
     """Someone else changed the same object in the meantime; nothing was overwritten."""
     UNKNOWN = "unknown"
-    """There was no conclusive response, even after checking. It is not sent again."""
+    """There was no conclusive response, and checking for the change's effect did not help. The change is not retried.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,32 +36,32 @@ class Outcome:
     state: OutcomeState
     message: str
     done: tuple[ApiCall, ...] = ()
-    """Writes that were made."""
+    """The API requests that were applied."""
     responses: tuple[Json, ...] = ()
-    """The engine's response to each of them."""
+    """The engine's response to each request in ``done``."""
     error: BackendError | None = None
-    """The engine's error; its own text is in ``original``."""
+    """The engine's error; its ``original`` attribute has the unmodified message."""
     finding: Diagnostic | None = None
-    """The error as a diagnostic for a flag."""
+    """The engine's error, reworded and attributed to a command-line flag where possible."""
     retry: Compiled | None = None
-    """After a conflict: both changes merged, ready to be sent once the user has reviewed it."""
+    """After a conflict, this change merged with the concurrent one; it can be sent once the user has reviewed it."""
     warnings: tuple[str, ...] = ()
     hint: str = ""
     """A suggested fix."""
     output: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Output of the command: join token, unlock key, certificate. Never stored."""
-    lost: tuple[ApiCall, SpecChange | None] | None = None
-    """For an unknown outcome: the write whose response was lost, and the spec it replaces."""
+    unanswered_call: tuple[ApiCall, SpecChange | None] | None = None
+    """For an unknown outcome: the API request whose response was lost, and its spec change if it is an update."""
     entry: JournalEntry | None = None
-    """Its journal entry, if it was journaled."""
+    """The change's journal entry, if any."""
 
     @property
     def ids(self) -> tuple[str, ...]:
-        """IDs of new objects; the names of volumes, which have none."""
+        """IDs of the created objects. Volumes have no ID, so their names are used."""
         return tuple(filter(None, map(id_of, self.responses)))
 
 
 def id_of(response: Json) -> str:
-    """Returns the ID of a new object in a response, or the name of a volume; empty if there is none."""
+    """Returns the ID from a create response (the name, for a volume); empty if there is none."""
     body = response if isinstance(response, dict) else {}
     return str(body.get("ID") or body.get("Id") or body.get("Name") or "")

@@ -1,4 +1,4 @@
-"""Detects that somebody else replaced the values of a change while it was rolling out."""
+"""Detects when another client overwrites the values of a change during its rollout."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ from backends.state.wording import listing
 
 
 class OverwriteCheck:
-    """Reads the specs that a change wrote again, whenever their objects have a new version."""
+    """Detects that another client has overwritten a change, by inspecting each changed service or node whenever its
+    version increases.
+    """
 
     def __init__(self, compiled: Compiled, outcome: Outcome, engine: Lookup, snapshot: Callable[[], Snapshot]) -> None:
         created = [
@@ -31,7 +33,10 @@ class OverwriteCheck:
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
-        """Describes what was overwritten; empty if nothing was. The ``final`` check does not rely on the snapshot."""
+        """Returns a message that names the values another client has overwritten; empty if there are none.
+
+        With ``final``, inspects the objects even if the snapshot shows no newer version.
+        """
         snapshot = self._snapshot()
         for target in self._targets:
             current = snapshot.services.get(target.id) or snapshot.nodes.get(target.id)
@@ -43,7 +48,10 @@ class OverwriteCheck:
             except BackendError:
                 continue  # the watch reports removed objects and unreachable engines
             if lost := overwritten(target, inspected):
-                return f"Somebody else changed {target.name or current.name} meanwhile and overwrote: {listing(lost)}."
+                return (
+                    f"Someone else changed {target.name or current.name} in the meantime and overwrote: "
+                    f"{listing(lost)}."
+                )
         return ""
 
 
@@ -51,7 +59,9 @@ _TIMEOUT = 5.0
 
 
 def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
-    """Names the values that ``target`` wrote and that the ``inspected`` object no longer has."""
+    """Returns the labels of the spec fields that the update ``target`` set and that have a different value in the
+    ``inspected`` object.
+    """
     if target.kind == "service" and inspected.get("PreviousSpec") in (None, target.before):
         return []  # ours was the last write, or Swarm itself rolled it back
     current = fields(as_object(inspected.get("Spec")))
@@ -60,7 +70,9 @@ def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
 
 
 def _is_lost(change: FieldChange, current: object) -> bool:
-    """Whether a written value was lost, allowing for the engine dropping zero values and pinning images."""
+    """Whether a spec field no longer has the value that ``change`` set. Zero values dropped by the engine and image
+    digests added by it do not count.
+    """
     if (current or None) == (change.after or None):
         return False
     if change.path[-1] == "ForceUpdate":

@@ -18,14 +18,14 @@ _COMPLETE = frozenset({"Pull complete", "Already exists"})
 
 @dataclass(frozen=True, slots=True)
 class Layers:
-    """The layers of an image that is being pulled."""
+    """Download progress of the layers of an image that is being pulled."""
 
     loaded: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    """(bytes so far, total bytes) of each layer that is downloaded."""
+    """(downloaded bytes, total bytes) of each layer."""
     complete: Mapping[str, bool] = field(default_factory=dict)
 
     def updated(self, event: Json) -> Layers:
-        """Returns the state after one more progress event."""
+        """Returns a copy that includes one more progress event from the pull's response stream."""
         layer, status = str(nested(event, "id") or ""), str(nested(event, "status") or "")
         if not layer or status.startswith("Pulling from"):
             return self
@@ -38,7 +38,7 @@ class Layers:
 
     @property
     def message(self) -> str:
-        """``34 MiB of 71 MiB, 3 of 7 layers``; empty before the first layer."""
+        """Progress text such as ``34 MiB of 71 MiB, 3 of 7 layers``; empty before the first layer."""
         if not self.complete:
             return ""
         layers = f"{sum(self.complete.values())} of {len(self.complete)} layers"

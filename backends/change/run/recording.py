@@ -1,4 +1,4 @@
-"""Turns planned changes into the steps of a record: for each write, the commands that apply and undo it."""
+"""Converts planned changes to a ``ChangeRecord``, with the docker commands that apply and undo each API request."""
 
 from __future__ import annotations
 
@@ -26,9 +26,10 @@ if TYPE_CHECKING:
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:
-    """Returns the record of a change that is about to be sent.
+    """Returns the recovery record for a multi-step change that is about to be sent.
 
-    ``restores`` come last; the Nth reverses the Nth part.
+    ``restores[n]`` is a command that reverts the temporary change ``parts[n]``, such as republishing a port. These
+    commands are recorded after all parts.
     """
     steps: list[Step] = []
     for number, prepared in enumerate(parts):
@@ -72,7 +73,9 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
 
 
 def step_of(write: ApiCall, prepared: Prepared) -> Step:
-    """What a write does to which object, without commands."""
+    """Returns a ``Step`` with the API request's action and target object, but without the docker commands that apply
+    and undo it.
+    """
     path = write.parsed
     collection, name, action, params = path.collection, path.name, path.action, path.params
     noun, id, before, targets = collection.removesuffix("s"), "", "", prepared.compiled.targets
@@ -96,13 +99,16 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
 
 
 class WriteRecorder:
-    """Marks the steps of one command as its writes are sent. Implements ``WriteObserver``."""
+    """Notes the progress of each API request of one command, so that a change can be resumed or undone after a crash.
+
+    Implements ``WriteObserver``.
+    """
 
     def __init__(self, tracker: Tracker, prepared: Prepared, now: Callable[[], float], api_version: str) -> None:
         self._tracker, self._prepared, self._now, self._api_version = tracker, prepared, now, api_version
         self._operation = tracker.operation
         self._previous: dict[int, Step] = {}
-        """The steps of the write in flight, as they were before it."""
+        """The steps of the request in flight, as they were before it was sent."""
 
     def _positions(self, number: int) -> Sequence[int]:
         positions, writes = self._tracker.positions, self._prepared.compiled.writes
@@ -110,12 +116,14 @@ class WriteRecorder:
             return positions
         if not self._operation.resumed and len(positions) == len(writes):
             return [positions[number]]
-        # A command that is run again has other writes than the first time.
+        # A command that is run again may send different requests than the first time.
         new, steps = step_of(writes[number], self._prepared), self._operation.record.steps
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """Stores how the write can be recognised, before it is sent."""
+        """Marks a request's steps as sent, and stores the spec hashes needed to check later whether the request was
+        applied.
+        """
         self._previous = {at: self._operation.record.steps[at] for at in self._positions(number)}
         path = write.parsed
         spec = write.body if target is None else target.result_of(write)
@@ -132,7 +140,9 @@ class WriteRecorder:
         self._operation.update(changed)
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """Records a successful write, and the ID of any created object, also in later steps on that object."""
+        """Records that an API request succeeded. For a create request, stores the new ID in every step that targets the
+        new object.
+        """
         path, steps = write.parsed, self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
         changed = {at: replace(steps[at], state=state) for at in self._previous}
@@ -146,7 +156,7 @@ class WriteRecorder:
         self._operation.update(changed, store=False)
 
     def rejected(self) -> None:
-        """Records that the write was not applied."""
+        """Records that the API request in flight was not applied."""
         self._operation.update(self._previous, store=False)
 
 
@@ -154,7 +164,7 @@ _KINDS = ("service", "node", "network", "container", "secret", "config")
 
 
 def _reverse(step: Step) -> str:
-    """Returns the command that undoes a single write, if any."""
+    """Returns the docker command that undoes a step; empty if there is none."""
     noun = step.collection.removesuffix("s")
     if step.action == "create" and step.name and noun in _KINDS:
         return _line(noun, "rm", step.name)
@@ -166,7 +176,9 @@ def _line(*words: str) -> str:
 
 
 def _stored(request: Request | None) -> str:
-    """Returns a command for storage; empty if it contains a secret or reads standard input."""
+    """Returns the docker command line to save in the recovery record; empty if it contains a secret or reads standard
+    input.
+    """
     if request is None:
         return ""
     request = replace(request, node="")

@@ -1,4 +1,4 @@
-"""Finishes or undoes an interrupted change: queries the engine for how far it got, and plans the rest."""
+"""Finishes or undoes an interrupted change: queries the engine for the completed steps, and plans the rest."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.line import parse_line
-from backends.change.plan_summary import PlanSummary, Together
+from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.request import Request
 from backends.change.run.batch import merge_plans
 from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
@@ -60,7 +60,9 @@ _INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers
 
 @dataclass(frozen=True, slots=True)
 class RecoveryCommand:
-    """A command that applies or undoes the steps at these positions."""
+    """A docker command that finishes or undoes part of an interrupted change, with the indexes of the steps that it
+    covers.
+    """
 
     line: str
     step: Step
@@ -69,20 +71,20 @@ class RecoveryCommand:
 
 @dataclass(frozen=True, slots=True)
 class Unfinished:
-    """An interrupted change."""
+    """A multi-step change that was interrupted and can be finished or undone."""
 
     stored: ChangeRecord
     record: ChangeRecord
-    """The record, with step states updated from the engine."""
+    """The saved steps of the interrupted change, with each step's state updated by querying the engine."""
 
     @property
     def summary(self) -> str:
-        """``2 of 5 steps done; remaining: …``."""
+        """Progress text such as ``2 of 5 steps done; remaining: …``."""
         steps = self.record.steps
         left = listing([*dict.fromkeys(step.what for step in steps if step.state is not StepState.DONE)], 4)
         unknown = sum(step.state in (StepState.SENT, StepState.UNDOING) for step in steps)
         count = f"{sum(step.state is StepState.DONE for step in steps)} of {plural(len(steps), 'step')} done"
-        return f"{count}{f', {unknown} unknown' if unknown else ''}; left: {left}."
+        return f"{count}{f', {unknown} unknown' if unknown else ''}; remaining: {left}."
 
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
         """Returns (the commands that finish or undo the change, in order; the steps that have no command)."""
@@ -105,21 +107,21 @@ class Unfinished:
                 " never stored. Undo it, or run the original command again."
             )
         foreign = listing([*dict.fromkeys(step.name for step in self.record.steps if step.foreign)], 8)
-        note = f"Changed or created by somebody else since, as far as can be told: {foreign}." if foreign else ""
+        note = f"Probably changed or created by someone else since: {foreign}." if foreign else ""
         if not commands and not undo:
             return f"Nothing is left to finish. {note}"
         if not commands:
-            return f"It cannot be undone: there is no way back from {listing(impossible)}. {note}".strip()
+            return f"It cannot be undone: {listing(impossible)} cannot be reversed. {note}".strip()
         parts = [parse_line(command.line) for command in commands]
         if errors := next((part for part in parts if not isinstance(part, Request)), None):
-            return f"Its record has a command that cannot be read: {format_diagnostic(errors[0])}"
+            return f"Its record contains an invalid command: {format_diagnostic(errors[0])}"
         title = self.record.title
         cautions = [f"Cannot be undone: {listing(impossible, 8)}."] if impossible else []
         cautions += [note] if note else []
         if undo and (lost := [c.step.name for c in commands if c.step.collection in ("secrets", "configs")]):
             cautions.append(f"The content of {listing(lost, 8)} is lost.")
         if not undo and any(isinstance(part, StackDeploy) for part in parts):
-            cautions.append("The compose file and its variables are read again, as they are now.")
+            cautions.append("The compose file and its variables are read again, with their current content.")
         return Recovery(
             parts=tuple(part for part in parts if isinstance(part, Request)),
             name="undo" if undo else "finish",
@@ -131,12 +133,12 @@ class Unfinished:
 
 
 def _replaced(step: Step) -> bool:
-    """Whether the name that a step removes now belongs to a different volume or image."""
+    """Whether the volume or image that a step removes has been replaced by another with the same name."""
     return step.foreign and step.action == "remove" and step.collection in ("volumes", "images")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Recovery(Together):
+class Recovery(AtomicSequence):
     """The request to finish or undo an interrupted change."""
 
     unfinished: Unfinished
@@ -144,9 +146,9 @@ class Recovery(Together):
 
 
 async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path]]:
-    """Returns (interrupted changes of this cluster, unreadable records).
+    """Returns (the interrupted changes in this cluster, the record files that cannot be read).
 
-    Removes the records of changes that turn out to be complete or never started.
+    Deletes the records of changes that turn out to be complete or never started.
     """
     records, unreadable = abandoned(folder_of(changer.journal))
     changes = []
@@ -162,7 +164,9 @@ async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path
 
 
 def discard(changer: Changer, change: Unfinished) -> None:
-    """Deletes the record of a change without touching the cluster. Raises ``InUse``."""
+    """Deletes the record file of an interrupted change without touching the cluster. Raises ``InUse`` if another
+    process is using the record.
+    """
     with Operation(change.record, folder_of(changer.journal), resumes=change.stored) as operation:
         operation.discard()
 
@@ -178,7 +182,9 @@ async def _inspect(changer: Changer, step: Step, reference: str) -> Spec | None:
 
 
 async def _probed(changer: Changer, step: Step) -> Step:
-    """Returns the step with its state updated from the engine, or unchanged if that cannot be determined."""
+    """Asks the engine whether a step was applied, and returns the step with that state; unchanged if the state cannot
+    be determined.
+    """
     in_flight = step.state in (StepState.SENT, StepState.UNDOING)
     # The response with the ID was lost, or the name may belong to another volume or image by now.
     unidentified = (step.action, step.state) == ("create", StepState.DONE) and not (step.id or step.identity)
@@ -218,7 +224,7 @@ async def _probed(changer: Changer, step: Step) -> Step:
 
 
 def _is_our_creation(step: Step, current: Spec) -> bool:
-    """Whether an object matches the step's write and was created when that write was sent."""
+    """Whether the inspected object ``current`` was created by this step, based on its spec and creation time."""
     created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
     expected = step.reverted if step.state is StepState.UNDOING else step.after
     in_time = created is not None and created <= step.time + _IN_FLIGHT
@@ -226,21 +232,20 @@ def _is_our_creation(step: Step, current: Spec) -> bool:
 
 
 async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryCommand, prepared: Prepared) -> str:
-    """Describes how a planned command would destroy someone else's work; empty if it would not."""
+    """Describes how a planned command would overwrite or remove another client's changes; empty if it would not."""
     step, steps = command.step, recovery.unfinished.record.steps
     ours = {steps[at].target for at in command.positions}
     for write in prepared.compiled.writes:
         if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:
             return (
-                f"it would {removal.what}, which is not an object of the interrupted change; discard the record, and"
-                " run the command again if that is intended"
+                f"it would {removal.what}, which is not part of the interrupted change; if that is intended, "
+                "discard the record and run the command again"
             )
         if isinstance(prepared.plan.request, StackDeploy) and (new := step_of(write, prepared)).planned:
             if not any((old.name, old.planned) == (new.name, new.planned) for old in steps):
                 return (
-                    f"{new.name} would get another spec than was planned: the variables, the compose file, its image or"
-                    " the service have changed since. Set the variables as they were, or discard the record and deploy"
-                    " again"
+                    f"{new.name} would get a different spec than planned: the variables, the compose file, its image "
+                    "or the service have changed since. Restore the variables, or discard the record and deploy again"
                 )
         elif "rollback" in write.parsed.params:
             current = await _inspect(changer, step, step.id) or {}
@@ -255,7 +260,10 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
 
 
 def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
-    """Returns the names of the objects to update that someone else has changed since the interruption."""
+    """Returns the names of the objects that someone else has modified since a change was interrupted.
+
+    ``record`` is the interrupted change. Only objects that the recovery commands in ``parts`` would update are checked.
+    """
     names = []
     to_create = {step.target for step in record.steps if step.action == "create" and step.state is not StepState.DONE}
     for target in (target for _, prepared in parts for target in prepared.compiled.targets):
@@ -269,7 +277,9 @@ def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
 
 
 async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
-    """Plans one command against the change's original objects, or returns the reason why it cannot be planned."""
+    """Plans one recovery command against the same objects as the interrupted change, or returns the reason why it
+    cannot be planned.
+    """
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
     expected = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
@@ -292,9 +302,10 @@ def _in_folder(env: CommandEnvironment, folder: str) -> CommandEnvironment:
 
 
 async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering | tuple[FlagError, ...]:
-    """Plans finishing or undoing a change. Read-only.
+    """Plans how to finish or undo an interrupted change. Read-only.
 
-    A command that depends on earlier ones may not be plannable yet. It is shown, and planned again when it is reached.
+    If a command cannot be planned yet because it depends on earlier ones, it is still shown, and is planned again just
+    before it runs.
     """
     commands, _ = recovery.unfinished.commands(undo=recovery.undo)
     planned = [await _plan(changer, recovery, *pair) for pair in zip(commands, recovery.parts, strict=True)]
@@ -304,12 +315,12 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
         return (FlagError(f"{recovery.summary.title}: {first}"),)
     whole, summary = merge_plans([prepared for _, prepared in parts]), recovery.summary
     later = [
-        f"{command.line} cannot be planned now ({part.rstrip('.')}); it is tried when its turn comes."
+        f"{command.line} cannot be planned now ({part.rstrip('.')}); it is retried after the earlier steps."
         for command, part in zip(commands, planned, strict=True)
         if isinstance(part, str)
     ]
     if changed := _changed_since(recovery.unfinished.record, parts):
-        later.append(f"This may overwrite what somebody else has changed in {listing(changed, 8)} since.")
+        later.append(f"This may overwrite what someone else has changed in {listing(changed, 8)} since.")
     plan = replace(
         whole.plan,
         title=summary.title,
@@ -328,7 +339,9 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
 
 @dataclass(frozen=True, slots=True)
 class Recovering(AllOrNone):
-    """A planned recovery. Finishing stops at the first failure; undoing continues, to restore as much as possible."""
+    """The plan to finish or undo an interrupted change. Finishing stops at the first failure; undoing continues, to
+    restore as much as possible.
+    """
 
     planned: tuple[tuple[RecoveryCommand, Part | str], ...]
 
@@ -416,7 +429,10 @@ async def _is_rolling_out(changer: Changer, service_id: str) -> bool:
 
 
 def _waves(commands: Sequence[RecoveryCommand]) -> list[list[int]]:
-    """Positions of the commands that are sent together: pauses or restores of different services."""
+    """Groups command indexes into batches that are sent together.
+
+    Consecutive commands share a batch if their steps are ``parallel`` and target different objects.
+    """
     waves: list[list[int]] = []
     for number, command in enumerate(commands):
         last = [commands[at].step for at in waves[-1]] if waves else []

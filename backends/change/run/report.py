@@ -22,16 +22,15 @@ class ChangeResult:
 
     ending: Ending
     message: str
-    """Shown to the user, without a full stop on success: ``webapp1 scaled from 3 to 5 in 4 s``."""
+    """Text for the user, without a trailing period on success: ``webapp1 scaled from 3 to 5 in 4 s``."""
     outcome: Outcome
     seconds: float = 0.0
-    """Time until convergence."""
+    """Seconds that the change took to converge."""
     hint: str = ""
     """A suggested fix."""
 
     @property
     def text(self) -> str:
-        """The message followed by the hint, which is a sentence or a fragment."""
         if not self.hint:
             return self.message
         between = ". " if self.hint[0].isupper() else "; "
@@ -39,7 +38,7 @@ class ChangeResult:
 
     @property
     def ok(self) -> bool:
-        """True if it has converged, or continues in the background."""
+        """True if the change has converged or continues in the background."""
         return self.ending in (Ending.DONE, Ending.ACCEPTED)
 
 
@@ -58,20 +57,20 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     if outcome.state is not OutcomeState.DONE:
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
         return ChangeResult(Ending(outcome.state.value), message, outcome, hint=outcome.hint)
-    bad = next((one for one in statuses if one.progress in _BAD), None)
-    seconds = max((one.took for one in statuses), default=0.0)
+    bad = next((status for status in statuses if status.progress in _BAD), None)
+    seconds = max((status.took for status in statuses), default=0.0)
     if bad is not None:
         done_for = bad.progress in (ConvergenceState.ROLLED_BACK, ConvergenceState.GONE, ConvergenceState.OVERWRITTEN)
         rolled = done_for or not any(map(_restarts, compiled.targets))
         hint = "" if rolled else "docker service rollback undoes it."
         return ChangeResult(Ending.FAILING, bad.message, outcome, seconds, bad.hint or hint)
-    lost = next((one for one in statuses if one.progress is ConvergenceState.LOST), None)
+    lost = next((status for status in statuses if status.progress is ConvergenceState.LOST), None)
     if lost is not None:
         message = f"{name} {done_text(compiled)}. {lost.message}"
         return ChangeResult(
-            Ending.UNKNOWN, message, outcome, seconds, "It continues in the background; look again later."
+            Ending.UNKNOWN, message, outcome, seconds, "It continues in the background; check again later."
         )
-    if is_watched(compiled.request) and (not statuses or any(not one.progress.ended for one in statuses)):
+    if is_watched(compiled.request) and (not statuses or any(not status.progress.ended for status in statuses)):
         return ChangeResult(
             Ending.ACCEPTED, f"{name} {done_text(compiled)}; it continues in the background", outcome, seconds
         )
@@ -80,7 +79,7 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     took += f"; {plural(completed, 'task')} completed" if completed else ""
     took += "".join(f"; {standing.note}" for standing in statuses if standing.note)
     if missing := [effect.name for effect in compiled.effects if effect.missing]:
-        rest = listing([each for each in compiled.request.subjects if each not in missing])
+        rest = listing([subject_name for subject_name in compiled.request.subjects if subject_name not in missing])
         message = f"{rest} {done_text(compiled)}; " if rest else ""
         return ChangeResult(Ending.DONE, f"{message}{listing(missing)} did not exist", outcome, seconds)
     return ChangeResult(Ending.DONE, f"{name} {done_text(compiled)}{took}", outcome, seconds)
@@ -91,8 +90,8 @@ def _restarts(target: SpecChange) -> bool:
     return bool(before != after)
 
 
-def subject(request: Request) -> str:
-    """The kind and names of what a request changes: ``service web``."""
+def target_label(request: Request) -> str:
+    """Returns the kind and names of a request's target objects: ``service web``."""
     return f"{verb_of(request).words[0]} {listing(request.subjects)}".strip()
 
 
@@ -103,6 +102,6 @@ def _seconds(seconds: float) -> str:
 
 
 def done_text(compiled: Compiled) -> str:
-    """Returns the outcome text that follows the names: ``scaled from 3 to 5``."""
+    """Returns the part of the success message that follows the object names, such as ``scaled from 3 to 5``."""
     template = verb_of(compiled.request).done
     return template if isinstance(template, str) else template(compiled.request, compiled)

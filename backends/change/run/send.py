@@ -1,4 +1,4 @@
-"""Sends compiled requests. Every change that this program makes goes through this module."""
+"""Sends the API requests of a compiled command. Every change that this program makes goes through this module."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.change.request import Request
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import Ending, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState, id_of
-from backends.change.run.settle import Reconnect, inconclusive_reason, recover_response, service_exists, settle
+from backends.change.run.settle import Reconnect, inconclusive_reason, poll_for_effect, recover_response, service_exists
 from backends.change.run.watch import is_watched
 from backends.change.service.merge import merge
 from backends.change.spec import as_object, nested
@@ -21,10 +21,11 @@ from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteRe
 from backends.change.verbs import verb_of
 from backends.errors import ApiError, BackendError, Conflict, NotFound, ReadOnly
 from backends.quoting import command_line
+from backends.redaction import redacted_text
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.wording import listing
 
-#: A join, or a write without quorum, can take up to 20 s to respond.
+#: A join, or a change without quorum, can take up to 20 s to respond.
 _WRITE_TIMEOUT = 40.0
 #: Attempts for a spec whose version changed without any edit.
 _TRIES = 4
@@ -36,25 +37,27 @@ _REMOVAL_IN_PROGRESS = "is already in progress"
 
 #: HTTP status for a container that is already stopped or running.
 _NOT_MODIFIED = 304
-_FOUND = "Done. The answer was lost, but the change is there."
-_ALREADY = "Done. It was already so."
+_FOUND = "Done. The response was lost, but the change was applied."
+_ALREADY = "Done. It was already in that state."
 
 
 Pull = Callable[[ApiCall], Awaitable[Json]]
-"""Sends a pull, whose response is streamed."""
+"""Sends an image pull request, whose response is streamed."""
 
 
 class WriteObserver(Protocol):
-    """Observes the writes of a command. A write with an unknown result gets neither ``accepted`` nor ``rejected``."""
+    """Receives a callback before and after each API request of a command. If a request's result is unknown, neither
+    ``accepted`` nor ``rejected`` is called.
+    """
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
-        """The write with this index is about to be sent."""
+        """Called before the API request with index ``number`` is sent."""
 
     def accepted(self, write: ApiCall, response: Json) -> None:
-        """The write was applied."""
+        """Called when the engine has applied the API request."""
 
     def rejected(self) -> None:
-        """The write was not applied."""
+        """Called when the engine did not apply the API request."""
 
 
 async def _nothing() -> None:
@@ -73,10 +76,12 @@ async def send(
     pull: Pull | None = None,
     observer: WriteObserver | None = None,
 ) -> Outcome:
-    """Sends the writes of a compiled request in order.
+    """Sends the API requests of a compiled command in order.
 
-    ``reconnect`` is the engine's ``connect``, used to check on writes whose response was lost. ``entry`` is journaled
-    before anything is sent and again with the outcome, even on cancellation. Failures are reported in the outcome.
+    ``reconnect`` is the engine's ``connect`` method, used to verify requests whose response was lost. ``entry`` is
+    written to the journal before anything is sent and again with the outcome, even on cancellation. Failures are
+    reported in the outcome.
+
     Raises ``ReadOnly``, and ``OSError`` if the journal cannot be written; in both cases nothing was sent.
     """
     sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer)
@@ -93,7 +98,7 @@ async def send(
             ended = entry.ended(Ending.REFUSED, "Refused: the session is read-only.")
             raise ReadOnly(readonly)
         outcome = await sender.send()
-        ended = _with_new_objects(entry, outcome).ended(_ending(outcome), outcome.message)
+        ended = with_outcome(_with_new_objects(entry, outcome), outcome).ended(_ending(outcome), outcome.message)
     finally:
         # The start is already journaled, and a full disk does not undo the change.
         with contextlib.suppress(OSError):
@@ -101,8 +106,19 @@ async def send(
     return replace(outcome, entry=ended)
 
 
+def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
+    """Returns a copy of a journal entry with the outcome's warnings added. ``partial`` is true in the copy if some API
+    requests were applied before a refusal or a conflict.
+    """
+    warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
+    stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
+    return replace(entry, warnings=warnings, partial=stopped and bool(outcome.done))
+
+
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Adds the created objects as ``service/ID``, and the undo command for an object that the engine named."""
+    """Adds the created objects to a journal entry, as ``service/ID``. If the engine generated the object's name, also
+    adds the ``docker … rm ID`` command that undoes the change.
+    """
     steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
     created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
     if created and not entry.undo and not nested(steps[0].body, "Name"):
@@ -120,11 +136,11 @@ def _ending(outcome: Outcome) -> Ending:
 
 
 async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock) -> Outcome:
-    """Checks an unknown outcome again, now that the engine responds. Sends nothing."""
-    if outcome.lost is None:
+    """Checks whether a request whose response was lost has been applied, after a reconnect. Read-only."""
+    if outcome.unanswered_call is None:
         return outcome
-    step, target = outcome.lost
-    if await settle(outcome.request, step, target, engine, reconnect, clock) is not WriteResult.DONE:
+    step, target = outcome.unanswered_call
+    if await poll_for_effect(outcome.request, step, target, engine, reconnect, clock) is not WriteResult.DONE:
         return outcome
     done = (*outcome.done, step)
     responses = (*outcome.responses, await recover_response(step, engine))
@@ -132,12 +148,12 @@ async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnec
     message = f"{len(done)} of {len(compiled.writes)} done; the rest was not sent." if left else _FOUND
     state = OutcomeState.REFUSED if left else OutcomeState.DONE
     return replace(
-        outcome, state=state, message=message, done=done, responses=responses, error=None, hint="", lost=None
+        outcome, state=state, message=message, done=done, responses=responses, error=None, hint="", unanswered_call=None
     )
 
 
 class _Sender:
-    """Sends one change."""
+    """Sends the API requests of one change and collects the responses."""
 
     def __init__(
         self,
@@ -161,7 +177,7 @@ class _Sender:
         return self._compiled.request
 
     async def send(self) -> Outcome:
-        """Sends all writes, and fetches what the CLI prints afterwards."""
+        """Sends all API requests, then fetches the output that the docker CLI would print, such as a join token."""
         outcome = await self._send_all()
         prints, stays = verb_of(self._request).prints, verb_of(self._request).stays
         if outcome.finding is not None and outcome.done and stays is not None:
@@ -199,7 +215,7 @@ class _Sender:
         return outcome
 
     def _write_id(self, path: str, id: str) -> None:
-        """Never replaces a file, even one that appeared after the plan."""
+        """Writes the new object's ID to the ``--cidfile``. Never overwrites a file, even one created after planning."""
         try:
             with open(path, "x", encoding="utf-8") as file:
                 file.write(id)
@@ -207,7 +223,9 @@ class _Sender:
             self._warnings.append(f"The ID {id} was not written to {path}: {error.strerror}.")
 
     def _with_new_ids(self, step: ApiCall) -> ApiCall:
-        """Substitutes the IDs of objects created by earlier steps."""
+        """Returns the request with its ID placeholders replaced by the IDs of the objects that earlier requests
+        created.
+        """
         text, path = json.dumps(step.body), step.path
         for before, response in zip(self._done, self._responses, strict=True):
             if before.id_placeholder:
@@ -216,7 +234,7 @@ class _Sender:
         return replace(step, body=json.loads(text), path=path)
 
     async def _send_one(self, step: ApiCall, target: SpecChange | None) -> Outcome | None:
-        """Sends one write. Returns an outcome if nothing further should be sent."""
+        """Sends one API request. Returns ``None`` to continue with the next request, or the final outcome to stop."""
         if step.effects and all(effect.missing for effect in step.effects):
             self._mark_done(step, None, self._done_message)  # any object with that name was not in the plan
             return None
@@ -247,7 +265,9 @@ class _Sender:
             self._done.append(step)
             self._responses.append(response)
             return None
-        return self._outcome(OutcomeState.CONFLICT, "Somebody else keeps changing it.", hint="Try again in a moment.")
+        return self._outcome(
+            OutcomeState.CONFLICT, "Another client keeps updating the object.", hint="Try again in a moment."
+        )
 
     async def _call(self, step: ApiCall) -> Json:
         if step.is_pull and self._pull is not None:
@@ -257,9 +277,8 @@ class _Sender:
         return await self._engine.call(step.method, step.path, body=step.body, headers=headers, timeout=limit)
 
     def _on_error(self, step: ApiCall, error: BackendError) -> Outcome | None:
-        """Handles a rejected write.
-
-        Removals and writes to different names are independent, so the rest are still sent.
+        """Handles a rejected API request. Returns ``None`` if the remaining requests should still be sent, as when
+        removing or updating several objects.
         """
         # Someone else's removal may hang, so it does not count as success for an object that the user named.
         being_removed = _REMOVAL_IN_PROGRESS in error.original and step.parsed.name not in self._request.subjects
@@ -276,23 +295,26 @@ class _Sender:
         return None if independent else self._refusal(error, independent=False)
 
     def _refusal(self, error: BackendError, *, independent: bool = True) -> Outcome:
-        """Returns the outcome of a rejection.
-
-        If the remaining writes were abandoned, it lists those that were applied.
+        """Returns the outcome for a rejected request. With ``independent=False``, the change stopped there, and the
+        message lists the requests that were already applied.
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
         message, hint = finding.message, finding.instead
         if self._done:
             message = f"{self._so_far(names=not independent)}{message}"
-            hint = hint or ("" if independent else "Mend that and do it again: what is done stays as it is.")
+            hint = hint or ("" if independent else "Fix that and run it again; completed steps are kept.")
         return self._outcome(OutcomeState.REFUSED, message, error=error, finding=finding, hint=hint)
 
     def _so_far(self, *, names: bool = True) -> str:
-        """Returns ``2 of 5 done (front, web); then:`` if any writes were applied."""
+        """Returns an error prefix such as ``2 of 5 done (front, web), then stopped:``; empty if no request was applied.
+
+        With ``names=False``, used for independent requests that continue after a failure, the form is ``2 of 3 done;
+        failed:``.
+        """
         done = [str(nested(one.body, "Name") or one.path) for one in self._done]
-        named = f" ({listing(done, 8)})" if names else ""
-        return f"{len(done)} of {len(self._compiled.writes)} done{named}; then: " if done else ""
+        rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
+        return f"{len(done)} of {len(self._compiled.writes)} done{rest}: " if done else ""
 
     def _mark_done(self, step: ApiCall, response: Json, message: str) -> None:
         self._done.append(step)
@@ -302,11 +324,13 @@ class _Sender:
     async def _on_version_conflict(
         self, step: ApiCall, target: SpecChange
     ) -> tuple[ApiCall, SpecChange] | Outcome | None:
-        """Handles a write whose object has a newer version.
+        """Handles an update that was rejected because its object has a newer version.
 
-        If the spec is unchanged (a rollout also bumps the version), returns the write to retry. Otherwise returns a
-        conflict with both changes merged. Returns ``None`` if the spec is already the desired one: a manager that lost
-        its leader resends the change to the next leader, which rejects what the first already applied.
+        If the spec is unchanged (a rollout also bumps the version), returns the request to retry. Otherwise returns a
+        conflict outcome with both changes merged.
+
+        Returns ``None`` if the spec is already the desired one. That happens during a leader change: the manager
+        resends the update to the new leader, which rejects it because the old leader already applied it.
         """
         try:
             response = await self._engine.call("GET", target.path)
@@ -325,10 +349,10 @@ class _Sender:
         )
         if as_object(target.before) == as_object(theirs):  # a rollout also bumps the version
             return fresh, renewed
-        message = f"{target.name or target.kind} was changed by somebody else meanwhile."
+        message = f"{target.name or target.kind} was changed by someone else in the meantime."
         if len(self._compiled.writes) > 1:
-            done = f"{len(self._done)} of {len(self._compiled.writes)} done; then: " if self._done else ""
-            hint = "Do it again: the plan shows what is left, and what would be lost."
+            done = f"{len(self._done)} of {len(self._compiled.writes)} done, then stopped: " if self._done else ""
+            hint = "Run it again: the plan shows what remains and what would be lost."
             return self._outcome(OutcomeState.CONFLICT, f"{done}{message}", hint=hint)
         return self._outcome(
             OutcomeState.CONFLICT,
@@ -340,23 +364,23 @@ class _Sender:
     async def _on_lost_response(
         self, step: ApiCall, target: SpecChange | None, error: BackendError, reason: str
     ) -> Outcome | None:
-        """Checks a write whose response was lost.
+        """Checks whether an API request whose response was lost has been applied, and returns ``None`` if so.
 
-        Returns an outcome, which stops later writes, unless it was applied.
+        Otherwise the command ends here: returns its outcome, with the state ``UNKNOWN``.
         """
-        result = await settle(self._request, step, target, self._engine, self._reconnect, self._clock)
+        result = await poll_for_effect(self._request, step, target, self._engine, self._reconnect, self._clock)
         if result is WriteResult.DONE:
             self._mark_done(step, await recover_response(step, self._engine), _FOUND)
             return None
         explanations = {
-            WriteResult.NOT_YET: "So far it is not done; it was not sent again.",
-            WriteResult.UNSURE: "Whether it was done is unknown; it was not sent again.",
+            WriteResult.NOT_YET: "It has not been applied so far, and was not resent.",
+            WriteResult.UNSURE: "It is unknown whether it was applied; it was not resent.",
         }
         name = nested(step.body, "Name")
         about = f"{name}: " if self._done and isinstance(name, str) else ""
         message = f"{self._so_far()}{about}{reason} {explanations[result]}"
         hint = "Check before trying again."
-        return self._outcome(OutcomeState.UNKNOWN, message, error=error, hint=hint, lost=(step, target))
+        return self._outcome(OutcomeState.UNKNOWN, message, error=error, hint=hint, unanswered_call=(step, target))
 
     def _outcome(self, state: OutcomeState, message: str, **more: object) -> Outcome:
         warnings = [*self._warnings]

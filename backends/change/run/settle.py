@@ -1,4 +1,4 @@
-"""Handles lost responses by checking for a write's effect instead of sending it twice."""
+"""Handles lost API responses by checking whether the request took effect instead of sending it twice."""
 
 from __future__ import annotations
 
@@ -40,22 +40,22 @@ _PROXIES = (502, 504)
 
 
 def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
-    """Explains an error after which the write may still take effect; empty if it definitely failed."""
+    """Returns the reason why a request may still take effect despite ``error``; empty if it certainly failed."""
     if isinstance(error, Disconnected | TimedOut | BadResponse):
         return str(error)
     if isinstance(error, ApiError) and error.status in _PROXIES:
-        return "The proxy in front of the engine got no answer from it."
+        return "The proxy in front of the engine got no response from it."
     if step.parsed.collection == "swarm" and step.parsed.action in _LOCAL_ACTIONS:
         return ""
     if _LEADERLESS.search(error.original):
-        return "The managers lost their leader before they agreed on it."
-    return "The managers did not agree on it in time." if _GIVEN_UP.search(error.original) else ""
+        return "The managers lost their leader before committing the change."
+    return "The managers did not commit the change in time." if _GIVEN_UP.search(error.original) else ""
 
 
-async def settle(
+async def poll_for_effect(
     request: Request, step: ApiCall, target: SpecChange | None, engine: Lookup, reconnect: Reconnect, clock: Clock
 ) -> WriteResult:
-    """Polls for the effect of a write until it is seen, for up to half a minute."""
+    """Polls the engine for up to half a minute to see whether a request without a response was applied."""
     probe, result = verb_of(request).probe, WriteResult.UNSURE
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_TIMEOUT):
@@ -84,7 +84,11 @@ async def service_exists(step: ApiCall, engine: Lookup) -> bool:
 
 
 async def recover_response(step: ApiCall, engine: Lookup) -> Json:
-    """Reconstructs the lost response to a write: the ID of a new service, secret or config."""
+    """Rebuilds the response of a create request after it was lost, for example to a timeout.
+
+    Finds the new service, secret or config by its name and returns ``{"ID": ...}``. Returns ``None`` for other
+    requests, or if the lookup fails.
+    """
     name = step.body.get("Name") if isinstance(step.body, dict) else None
     if step.path not in ("/services/create", "/secrets/create", "/configs/create") or not isinstance(name, str):
         return None
@@ -96,7 +100,7 @@ async def recover_response(step: ApiCall, engine: Lookup) -> Json:
 
 
 async def _probe(step: ApiCall, target: SpecChange | None, engine: Lookup) -> WriteResult:
-    """Checks the object that a write creates, replaces or removes."""
+    """Checks whether an API request was applied, by inspecting the object that it creates, updates or removes."""
     collection, action = step.parsed.collection, step.parsed.action
     if action == "remove":
         return WriteResult.DONE if await _inspect(collection, step.parsed.name, engine) is None else WriteResult.NOT_YET

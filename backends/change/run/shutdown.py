@@ -1,4 +1,4 @@
-"""Tracks the running multi-step changes that SIGHUP and SIGTERM wait for. Fast to import."""
+"""Tracks running multi-step changes, so that shutdown on SIGHUP or SIGTERM can wait for them. Fast to import."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass, field
 from pathlib import Path
 
-#: Directory of their records, next to the journal.
+#: Directory for the records of unfinished changes, next to the journal.
 FOLDER = "unfinished"
 #: Seconds after a signal until steps stop waiting for rollouts, and until the process exits regardless.
 HURRY_AFTER, LIMIT = 30.0, 60.0
@@ -20,9 +20,9 @@ class Running:
     hurry: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the remaining steps are to be sent without waiting for rollouts."""
     finished: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when nothing is left to send."""
+    """Set once the change has no more API requests to send."""
     signalled: bool = False
-    """True after a signal: the user will not see the result."""
+    """True once a termination signal has been received, so the user will not see the result."""
 
 
 running: set[Running] = set()
@@ -42,7 +42,7 @@ def unfinished_titles() -> list[str]:
 
 
 async def finish_changes() -> None:
-    """Returns when every running change is finished or undone, after ``LIMIT`` seconds at the latest."""
+    """Waits until every running change is finished or undone, for at most ``LIMIT`` seconds."""
     changes = tuple(running)
     for change in changes:
         change.signalled = True

@@ -12,14 +12,14 @@ from backends.change.diagnostic import format_diagnostic
 from backends.change.line import render
 from backends.change.network.requests import NetworkRemove
 from backends.change.plan import Plan
-from backends.change.plan_summary import Together
+from backends.change.plan_summary import AtomicSequence
 from backends.change.predict.summary import warnings
 from backends.change.request import Request
 from backends.change.run.batch import Batch, apply_part, prepare_all, with_step_prefix
 from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
 from backends.change.run.journal import Ending
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.report import ChangeResult, subject
+from backends.change.run.report import ChangeResult, target_label
 from backends.change.run.unfinished import Operation, Tracker
 from backends.change.run.watch import Goal
 from backends.change.steps import segment
@@ -34,18 +34,19 @@ _REMOVAL_TIMEOUT, _POLL_INTERVAL = 15.0, 0.25
 
 @dataclass(frozen=True, slots=True)
 class AllOrNone(Batch):
-    """The parts of a ``Together``."""
+    """The plan for an ``AtomicSequence`` request: several commands that are either all applied or all undone."""
 
     changer: Changer
-    """Plans and sends what can only be planned later."""
+    """Plans and sends those commands of the sequence that cannot be planned until the earlier ones have been applied.
+    """
 
     async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
-        """Applies all parts, or undoes those that were applied and reports what could not be undone.
+        """Applies all parts. On failure, undoes the applied parts and reports any that could not be undone.
 
-        Raises as ``Changer.apply`` does, as long as nothing has been sent.
+        Raises the same exceptions as ``Changer.apply``, but only if nothing has been sent yet.
         """
         request = self.whole.plan.request
-        assert isinstance(request, Together)
+        assert isinstance(request, AtomicSequence)
         self.changer.require_writable()
         parts = [prepared for _, prepared in self.parts]
         with self.changer.operation(self.whole.plan.title, parts, request.last) as operation:
@@ -53,7 +54,11 @@ class AllOrNone(Batch):
             return await self._execute(request, operation, on_progress, on_accepted)
 
     async def _execute(
-        self, request: Together, operation: Operation, on_progress: ProgressCallback, on_accepted: AcceptedCallback
+        self,
+        request: AtomicSequence,
+        operation: Operation,
+        on_progress: ProgressCallback,
+        on_accepted: AcceptedCallback,
     ) -> ChangeResult:
         started, parts = self.changer.clock.monotonic(), self.tracked(operation)
         pauses, steps = parts[: request.pauses], parts[request.pauses :]
@@ -125,7 +130,7 @@ class AllOrNone(Batch):
             except OSError as error:
                 reason = str(error)
             if reason:
-                left.append(f"{_what(prepared)} ({reason.rstrip('.')}; {render(inverse)} does it)")
+                left.append(f"{_what(prepared)} ({reason.rstrip('.')}; run {render(inverse)})")
             else:
                 undone.append(_what(prepared))
         texts = (f"Undone: {listing(undone, 8)}." if undone else "", f"Not undone: {'; '.join(left)}." if left else "")
@@ -134,16 +139,20 @@ class AllOrNone(Batch):
     async def _restore_ports(
         self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
     ) -> str:
-        """Reverses the pauses concurrently, and reports those that failed."""
+        """Runs ``requests`` concurrently to republish the service ports that a change unpublished temporarily. Returns
+        a message about any failures.
+        """
         planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
         bad = [(request, why) for request, why in planned if isinstance(why, str)]
         parts = [(request, part) for request, part in planned if not isinstance(part, str)]
         results = await apply_concurrently([part for _, part in parts], on_progress, on_accepted, keep_going=True)
         bad += [(request, end.text) for (request, _), end in zip(parts, results, strict=True) if not end.ok]
-        return " ".join(f"{why.rstrip('.')}; {render(request)} puts its ports back." for request, why in bad)
+        return " ".join(f"{why.rstrip('.')}; run {render(request)} to restore its ports." for request, why in bad)
 
     async def _planned(self, request: Request, tracker: Tracker) -> Part | str:
-        """Plans a change once the managers respond, or returns the reason why it cannot be planned."""
+        """Waits until the managers respond, then plans a request. Returns the reason as a string if it cannot be
+        planned.
+        """
         await self.changer.wait_until_available()
         try:
             node_changer = await self.changer.for_request(request)
@@ -158,9 +167,9 @@ class AllOrNone(Batch):
 
 
 async def prepare_together(
-    changer: Changer, request: Together, *, expected: Collection[Key]
+    changer: Changer, request: AtomicSequence, *, expected: Collection[Key]
 ) -> AllOrNone | tuple[FlagError, ...]:
-    """Plans all parts and describes them as one change. Read-only. Raises as ``prepare_all`` does."""
+    """Plans all parts and describes them as one change. Read-only. Raises the same exceptions as ``prepare_all``."""
     batch = await prepare_all(changer, request.parts, expected=expected, in_order=True)
     if not isinstance(batch, Batch):
         return batch
@@ -188,7 +197,8 @@ async def prepare_together(
 async def apply_concurrently(
     parts: Sequence[Part], on_progress: ProgressCallback, on_accepted: AcceptedCallback, *, keep_going: bool
 ) -> Sequence[ChangeResult]:
-    """Sends the parts in sequence, then waits for all of them. Stops at a rejection unless ``keep_going`` is set.
+    """Sends the planned commands one after another, then waits for them to converge concurrently. Stops sending at a
+    rejection unless ``keep_going`` is set.
 
     Raises ``OSError`` if the journal cannot be written and nothing was sent.
     """
@@ -214,9 +224,9 @@ async def apply_concurrently(
 
 
 def _what(prepared: Prepared) -> str:
-    """``network lan-conf on worker1``."""
+    """Returns a label such as ``network lan-conf on worker1``."""
     node = prepared.snapshot.node_name(prepared.entry.node) if prepared.entry.node else ""
-    return f"{subject(prepared.plan.request)}{f' on {node}' if node else ''}"
+    return f"{target_label(prepared.plan.request)}{f' on {node}' if node else ''}"
 
 
 def refused(request: Request, message: str) -> ChangeResult:
@@ -224,9 +234,10 @@ def refused(request: Request, message: str) -> ChangeResult:
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
-    """Whether all of a service's tasks from before its pause have stopped.
+    """Returns whether all tasks that a service had before the ``prepared`` change have stopped.
 
-    New tasks need not run, since the service may already have been broken. Tasks on nodes that are down are ignored.
+    New tasks need not be running, since the service may already have been broken. Tasks on nodes that are down are
+    ignored.
     """
     if result.ending is Ending.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok
@@ -238,7 +249,7 @@ def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
 
 
 async def wait_for_network_removal(changer: Changer, prepared: Prepared) -> None:
-    """Waits until an engine has dropped a removed network. Until then it cannot create another with that name."""
+    """Waits until a removed network is gone from the engine. Until then, its name cannot be reused."""
     if not isinstance(prepared.plan.request, NetworkRemove):
         return
     clock = changer.clock

@@ -1,7 +1,7 @@
 """Records of multi-step changes, so that an interrupted one can be finished or undone later.
 
-A record is an owner-only file. Like the journal, it holds commands without secrets and never a request body. The
-process that applies the change holds a lock file next to it, which the kernel releases if the process dies.
+A record is an owner-only file. Like the journal, it contains commands without secrets and never a request body. The
+process that applies the change holds a lock file next to the record, which the kernel releases if the process dies.
 """
 
 from __future__ import annotations
@@ -29,71 +29,77 @@ FORMAT = 1
 class StepState(StrEnum):
     PENDING = "pending"
     SENT = "sent"
-    """Only the engine knows whether it was done."""
+    """The request was sent; the engine must be queried to find out whether it was applied."""
     DONE = "done"
     UNDOING = "undoing"
-    """Only the engine knows whether it was undone."""
+    """The undo was sent; the engine must be queried to find out whether it was applied."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Step:
-    """One write of a change."""
+    """One API request of a multi-step change, as saved in the recovery record."""
 
     part: int
-    """Number of the command that sends it."""
+    """Index of the docker command that sends this request."""
     what: str
-    """``update service web``."""
+    """A description such as ``update service web``."""
     line: str
-    """The command that applies it and the later steps of its ``group``; empty if it cannot be stored."""
+    """The docker command that applies this step and all later steps with the same ``group`` number; empty if the
+    command cannot be saved because it contains a secret or reads standard input.
+    """
     group: int
     undo: str = ""
-    """The command that undoes it, if any."""
+    """The command that undoes this step, if any."""
     node: str = ""
-    """ID of the node whose engine applies it; empty means any manager."""
+    """ID of the node whose engine applies this step; empty means any manager."""
     action: str = ""
     """``create``, ``remove``, ``update``, ``stop`` and so on."""
     collection: str = ""
     """``services``, ``networks`` and so on."""
     name: str = ""
     id: str = ""
-    """ID of its object, once that is known."""
+    """ID of the target object, once known."""
     identity: str = ""
-    """Substitute ID of a volume or an image name."""
+    """For a volume or image name, which has no ID of its own: a value that identifies the target object, to detect that
+    the name now refers to another one.
+    """
     before: str = ""
     """Digest of the spec that an update replaces."""
     planned: str = ""
     """Fingerprint of the service spec that was planned."""
     after: str = ""
-    """Fingerprint of what it wrote; empty until it is sent."""
+    """Hash of the spec that this step sent to the engine; empty until the step is sent."""
     reverted: str = ""
-    """Fingerprint of what its undo wrote."""
+    """Hash of the spec that was sent to the engine to undo this step."""
     time: float = 0.0
-    """When it, or its undo, was last sent, in seconds since the epoch."""
+    """When the request or its undo was last sent, in seconds since the epoch."""
     foreign: bool = False
-    """True if its object matches neither the state before this step nor the state after it."""
+    """True if the target object matches neither the state before this step nor the state after it."""
     parallel: bool = False
-    """It is sent together with its neighbours of the same kind."""
+    """True if the step is sent together with adjacent steps of the same kind."""
     state: StepState = StepState.PENDING
 
     @property
     def target(self) -> tuple[str, str]:
-        """Its object, identified as precisely as possible."""
+        """The target object as (collection, identifier), where the identifier is the substitute ID, the ID or the name,
+        whichever is known.
+        """
         return self.collection, self.identity or self.id or self.name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeRecord:
-    """A multi-step change."""
+    """The saved steps of a multi-step change, from which it can be finished or undone after an interruption."""
 
     format: int = FORMAT
     id: str
     title: str
     time: float = 0.0
-    """Its start, in seconds since the epoch."""
+    """Start time, in seconds since the epoch."""
     swarm: str = ""
     engine: str = ""
     folder: str
-    """The working directory, for relative paths in its commands."""
+    """The working directory, used to resolve relative paths in the commands."""
     steps: tuple[Step, ...]
 
     def belongs_to(self, snapshot: Snapshot) -> bool:
@@ -103,12 +109,14 @@ class ChangeRecord:
 
     @property
     def half_done(self) -> bool:
-        """False if all steps or no steps are done."""
+        """True if the change is partly applied: its steps are neither all done nor all pending."""
         return {step.state for step in self.steps} not in ({StepState.DONE}, {StepState.PENDING})
 
 
 def folder_of(journal: Journal) -> Path | None:
-    """The folder of the records; ``None`` where the journal is only in memory."""
+    """Returns the directory for the records of unfinished changes, next to the journal; ``None`` for an in-memory
+    journal.
+    """
     return journal.path.parent / FOLDER if journal.path is not None else None
 
 
@@ -130,7 +138,7 @@ def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
 
 
 def read(path: Path) -> ChangeRecord:
-    """Raises ``OSError``, ``ValueError`` or ``MsgspecError``."""
+    """Loads a record from a file. Raises ``OSError``, ``ValueError`` or ``MsgspecError``."""
     with path.open("rb") as file:
         record = msgspec.json.decode(file.read(), type=ChangeRecord)
         if os.fstat(file.fileno()).st_uid != os.geteuid():
@@ -157,18 +165,20 @@ def _remove(path: Path) -> None:
 
 
 class InUse(Exception):
-    """Another process is using a record, or has changed it since it was read."""
+    """Another process is using the record of an unfinished change, or has modified the record since it was read."""
 
 
 class Operation:
-    """Context manager that maintains the record of a change while this process applies it.
+    """Context manager that keeps the recovery record of a change up to date while this process applies the change.
 
-    The record is kept if the change is left half done without the user being told. A failure to write the record does
-    not stop the change: the journal is in the same directory and prompts about that.
+    The record is kept if the change is left incomplete and the user was not notified. A failure to write the record
+    does not stop the change: the journal is in the same directory and already prompts on write failures.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:
-        """``resumes`` is the stored record that it takes over; entering raises ``InUse`` where that is not possible."""
+        """``resumes`` is the saved record of an interrupted change that this process continues; ``__enter__`` raises
+        ``InUse`` if another process is using that record or has modified it.
+        """
         self.record, self._resumes = record, resumes
         self.resumed = resumes is not None
         self._path = folder / f"{record.id}.json" if folder is not None else None
@@ -200,7 +210,7 @@ class Operation:
         running.discard(self.running)
 
     def discard(self) -> None:
-        """Removes the record."""
+        """Deletes the record file, if this process holds its lock."""
         if self._path is not None and self._descriptor is not None:
             _remove(self._path)
             self._path = None
@@ -211,11 +221,15 @@ class Operation:
             self._descriptor = None
 
     def part(self, number: int, *, undoes: bool = False) -> Tracker:
-        """Returns the tracker for the command that applies or undoes a part."""
+        """Returns a tracker for the steps of the change's command with index ``number``; ``undoes`` means that the
+        command is being reverted.
+        """
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
-        """Replaces steps by position. Without ``store``, the file is written at the next update."""
+        """Replaces the steps at the given indexes and saves the record file. If ``store`` is false, saving is deferred
+        to the next update.
+        """
         steps = tuple(changed.get(at, step) for at, step in enumerate(self.record.steps))
         self.record = replace(self.record, steps=steps)
         if not store:
@@ -230,14 +244,16 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Tracker:
-    """Records what one command does to some steps of an operation."""
+    """Records the progress of one docker command in the recovery record of a multi-step change."""
 
     operation: Operation
     positions: Sequence[int]
     undoes: bool = False
 
     def sent(self, outcome: Outcome) -> None:
-        """Records the outcome. A write without a response is checked against the engine later."""
+        """Marks the command's steps as done (or undone) if it succeeded. If the outcome is unknown, the record is kept
+        for a later check against the engine.
+        """
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()
         state, steps = StepState.PENDING if self.undoes else StepState.DONE, self.operation.record.steps

@@ -1,4 +1,4 @@
-"""Watches a change until it ends, driven by cluster updates instead of polling."""
+"""Watches a change until it converges or fails, driven by snapshot updates instead of polling."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from backends.quoting import command_line
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
 
-#: Goals that can be watched.
+#: The service or node state that a change is expected to reach.
 Goal = Watch | NodeWatch
 
 
@@ -32,7 +32,7 @@ def is_watched(request: Request) -> bool:
 
 
 def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goal, ...]:
-    """Returns the goals to watch after a change was sent.
+    """Returns the service and node states to wait for after a change was sent.
 
     ``before`` is a snapshot from before the change that lists the tasks of the affected services.
     """
@@ -43,7 +43,7 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
         for step, response in zip(outcome.done, outcome.responses, strict=False)
         if step.path == "/services/create"
     ]
-    # A write is retried with a newer version if its object's version changed since the plan.
+    # An update is retried with a newer version if its object's version changed since the plan.
     versions = {step.parsed.name: int(step.parsed.params.get("version", 0)) for step in outcome.done}
     for planned in compiled.targets:
         target = replace(planned, version=versions.get(planned.id, planned.version))
@@ -64,7 +64,9 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
-    """A service that was not written. A rollout of an earlier write that has not finished counts as ours."""
+    """Returns the ``Watch`` for a service that a deploy left unchanged. If an earlier rollout is still in progress, the
+    watch waits for it too.
+    """
     state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
     finished = state in ("completed", "rollback_completed")
     # The failures that paused a rollout are its reason; otherwise only new failures count.
@@ -105,24 +107,26 @@ _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DEN
 
 
 class _Freshness:
-    """Checks whether snapshots are recent enough to end the watch of a goal.
+    """Checks whether a snapshot is recent enough to tell if a change has converged.
 
-    Objects and tasks are listed separately, and either listing may predate the write. Only the snapshots' own times are
-    compared.
+    Services, nodes and tasks are listed separately, and any of these lists may predate the change. Only timestamps from
+    the snapshots are compared.
     """
 
     def __init__(self, goal: Goal) -> None:
         self._goal = goal
         self._key = Key(Kind.SERVICE, goal.service_id) if isinstance(goal, Watch) else Key(Kind.NODE, goal.node_id)
         self._version: int | None = None
-        """The object's version as last seen."""
+        """The version index of the watched service or node, as last seen."""
         self._read = 0.0
-        """Time of the listing that brought that version."""
+        """When the current version of the watched service or node was first fetched."""
         self._absences: set[float] = set()
-        """Times of the listings that lacked the object."""
+        """Timestamps of the service or node listings from which the watched object was missing."""
 
     def awaited(self, snapshot: Snapshot) -> str:
-        """Describes the data that is still outdated; empty if there is none. Call it with every snapshot."""
+        """Returns a "Waiting for …" message if the snapshot is too old to check the change; otherwise empty. Must be
+        called with every snapshot.
+        """
         key, goal = self._key, self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
         listed = snapshot.listed.get(key.kind, 0.0)
@@ -153,7 +157,9 @@ class ChangeWatcher:
         self.target, self._clock, self._wait_forever = target, clock, wait_forever
         self._started = clock.monotonic()
         self._since: dict[str, float] = {}
-        """Start time of each condition: ``seen``, ``full``, ``stopped``, ``waits``, ``silent``."""
+        """Maps the name of each timed condition, such as ``disconnected``, to the monotonic time at which it became
+        true.
+        """
         self._ended: Convergence | None = None
         self._freshness = _Freshness(target)
         self._live = frozenset[str]()
@@ -165,7 +171,7 @@ class ChangeWatcher:
         return self._clock.monotonic() - self._started
 
     def evaluate(self, snapshot: Snapshot) -> Convergence:
-        """Evaluates a snapshot. A final result never changes."""
+        """Returns the change's status according to a snapshot. Once the status is final, it never changes."""
         if self._ended is not None:
             return self._ended
         now = self._clock.monotonic()
@@ -196,7 +202,7 @@ class ChangeWatcher:
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
-        """Holds back a result until the snapshot has caught up with the write."""
+        """Replaces a final status with ``WORKING`` while the snapshot may still predate the change."""
         awaited = self._freshness.awaited(snapshot)
         # A manager that demoted itself gets no further listings.
         blind = (
@@ -207,14 +213,16 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.WORKING, message=awaited, wait=_RECHECK_INTERVAL)
 
     def _duration(self, condition: str, holds: bool, now: float) -> float:
-        """Returns for how many seconds a condition has held."""
+        """Returns for how many seconds the named condition has been continuously true; resets its timer if ``holds`` is
+        false.
+        """
         if not holds:
             self._since.pop(condition, None)
             return 0.0
         return now - self._since.setdefault(condition, now)
 
     def _with_reason(self, status: Convergence, now: float) -> Convergence:
-        """Delays reporting a stopped rollout until its task's error is known.
+        """Delays reporting a stopped rollout until the failed task's error is known.
 
         The error arrives after the service's state, because services send events whereas tasks are polled.
         """
@@ -234,12 +242,14 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:
-        """Prevents stale data from ending the watch. After a long disconnection the state is unknown."""
+        """Keeps the status at ``WORKING`` while the engine is unreachable, and changes it to ``LOST`` after
+        ``_DISCONNECT_TIMEOUT``.
+        """
         lost = snapshot.link.state in _DISCONNECTED
-        left = _DISCONNECT_TIMEOUT - self._duration("silent", lost, now)
+        left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)
         if not lost:
             return status
-        message = f"{_UNKNOWN}{snapshot.link.problem or 'the engine does not answer.'}"
+        message = f"{_UNKNOWN}{snapshot.link.problem or 'the engine does not respond.'}"
         if left > 0 or self._wait_forever:
             wait = None if self._wait_forever else left
             return replace(status, progress=ConvergenceState.WORKING, message=message, wait=wait)
@@ -248,11 +258,9 @@ class ChangeWatcher:
 
 def _retry_hint(name: str, progress: ConvergenceState) -> str:
     """Returns the hint for a failing service that a deploy left unchanged."""
-    retry = (
-        f"It is as the file says, so it was not written: {command_line('docker service update --force', name)} retries"
-    )
+    retry = f"It matches the file, so it was not updated: {command_line('docker service update --force', name)} retries"
     if progress is ConvergenceState.PAUSED:
-        return f"{retry}, {command_line('docker service rollback', name)} goes back."
+        return f"{retry}, {command_line('docker service rollback', name)} rolls back."
     return f"{retry}." if progress is ConvergenceState.FAILED else ""
 
 
@@ -287,34 +295,34 @@ async def watch_all(
                 yield statuses
                 last = statuses
             left = None if limit is None else limit - watchers[0].elapsed
-            if all(one.progress.ended for one in statuses) or (left is not None and left <= 0) or until.is_set():
+            if all(status.progress.ended for status in statuses) or (left is not None and left <= 0) or until.is_set():
                 return
-            waits = [one.wait for one in statuses if not one.progress.ended]
+            waits = [status.wait for status in statuses if not status.progress.ended]
             await _pause((updated, until), clock, min((w for w in waits if w is not None), default=None), left)
     finally:
         unsubscribe()
 
 
 def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> str:
-    """Returns a one-line progress summary; empty once all have ended.
+    """Returns a one-line progress summary; empty once all targets have ended.
 
-    Several services get counts and the last error.
+    For several services, the summary contains counts and the last error.
     """
-    working = [(target, one) for target, one in zip(targets, statuses, strict=True) if not one.progress.ended]
-    unknown = any(one.message.startswith(_UNKNOWN) for _, one in working)
+    working = [(target, status) for target, status in zip(targets, statuses, strict=True) if not status.progress.ended]
+    unknown = any(status.message.startswith(_UNKNOWN) for _, status in working)
     if len(targets) < 2 or not working or unknown or any(isinstance(target, NodeWatch) for target in targets):
-        return " ".join(dict.fromkeys(one.message for _, one in working))
-    incomplete = [(target.name, one) for target, one in working if not 0 < one.wanted <= one.running]
-    if 0 < len(incomplete) <= _MAX_NAMED and all(one.wanted for _, one in incomplete):
-        text = ", ".join(f"{name} {one.running} of {one.wanted}" for name, one in incomplete)
+        return " ".join(dict.fromkeys(status.message for _, status in working))
+    incomplete = [(target.name, status) for target, status in working if not 0 < status.wanted <= status.running]
+    if 0 < len(incomplete) <= _MAX_NAMED and all(status.wanted for _, status in incomplete):
+        text = ", ".join(f"{name} {status.running} of {status.wanted}" for name, status in incomplete)
     else:
-        run = len(working) - len(incomplete) + sum(one.progress is ConvergenceState.CONVERGED for one in statuses)
-        text = f"{run} of {len(targets)} services run"
-    return next((f"{text}; {name}: {one.failures[0]}" for name, one in incomplete if one.failures), text)
+        run = len(working) - len(incomplete) + sum(status.progress is ConvergenceState.CONVERGED for status in statuses)
+        text = f"{run} of {len(targets)} services running"
+    return next((f"{text}; {name}: {status.failures[0]}" for name, status in incomplete if status.failures), text)
 
 
 def interest_for(targets: Sequence[Goal]) -> Interest:
-    """Interest that keeps the goals fresh."""
+    """Returns the ``Interest`` (the object kinds and services to keep refreshing) needed to watch ``targets``."""
     services = frozenset(target.service_id for target in targets if isinstance(target, Watch))
     nodes = any(isinstance(target, NodeWatch) for target in targets)
     drained = any(isinstance(target, NodeWatch) and target.drained for target in targets)
@@ -324,7 +332,7 @@ def interest_for(targets: Sequence[Goal]) -> Interest:
 
 
 async def _pause(events: Sequence[asyncio.Event], clock: Clock, wait: float | None, left: float | None) -> None:
-    """Waits for an event, or until a timeout may change the result."""
+    """Waits until any of ``events`` is set, or for the shorter of ``wait`` and ``left`` seconds."""
     times = [seconds for seconds in (wait, left) if seconds is not None]
     tasks: list[asyncio.Future[Any]] = [asyncio.ensure_future(event.wait()) for event in events]
     tasks += [asyncio.ensure_future(clock.sleep(max(0.05, min(times))))] if times else []

@@ -56,8 +56,10 @@ _KEYED: Mapping[Path, Callable[[Any], str]] = {
 
 
 def keyed(path: Path, values: Any) -> dict[str, Any] | None:
-    """Converts a keyed list to an ordered dict; ``None`` if it is not a keyed list or its keys are repeated or
-    missing.
+    """Converts a spec list whose entries have a unique key, such as the variable name in ``Env``, to a dict by that
+    key.
+
+    Returns ``None`` if the list at ``path`` is not of that kind, or if keys are repeated or missing.
     """
     key = _KEYED.get(path)
     if key is None or not isinstance(values, list):
@@ -70,7 +72,11 @@ def keyed(path: Path, values: Any) -> dict[str, Any] | None:
 
 
 def fields(spec: Spec) -> dict[Path, Any]:
-    """Flattens a spec to values by path, with members of keyed lists by key. Omits empty objects and lists."""
+    """Flattens a service spec into a dict from field path to value.
+
+    List entries with a unique key, such as the variable name in ``Env``, have that key as the last part of their path.
+    Empty objects and lists are omitted.
+    """
     return dict(_fields(spec, ()))
 
 
@@ -103,24 +109,26 @@ class FieldChange:
 
     path: Path
     before: Any
-    """``None`` if the value is added."""
+    """The old value; ``None`` if the field is added."""
     after: Any
-    """``None`` if the value is removed."""
+    """The new value; ``None`` if the field is removed."""
     entrypoints: Sequence[str] = field(default=(), compare=False, repr=False)
-    """The entrypoints of both specs, used to recognize passwords in the arguments."""
+    """The container entrypoints in the old and new service spec, used to recognize passwords in the command's
+    arguments.
+    """
 
     @property
     def effect(self) -> Effect:
-        """The effect on running tasks."""
+        """Whether this change restarts the service's tasks, may move them, or leaves them running."""
         return next(effect for prefix, effect in _EFFECTS if self.path[: len(prefix)] == prefix)
 
     def label(self, networks: Mapping[str, str] | None = None) -> str:
-        """``env LOG_LEVEL``."""
+        """Returns a display label such as ``env LOG_LEVEL``."""
         return path_label(self.path, networks)
 
     @property
     def values(self) -> tuple[str, str]:
-        """Both values formatted for display, secrets included; empty if absent."""
+        """The old and new value formatted for display, without redacting secrets; empty if absent."""
         return _format_value(self.path, self.before), _format_value(self.path, self.after)
 
 
@@ -135,7 +143,7 @@ def changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
 
 
 def strongest_effect(field_changes: Iterable[FieldChange]) -> Effect:
-    """Returns the strongest effect among several changes; a restart outranks a placement change."""
+    """Returns the most disruptive effect of the changes on running tasks; a restart outranks a placement change."""
     effects = {change.effect for change in field_changes}
     return next((e for e in (Effect.RESTARTS, Effect.MOVES) if e in effects), Effect.NONE)
 
@@ -204,7 +212,7 @@ def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
 
 
 def _spaced(name: str) -> str:
-    """``MaxFailureRatio`` as ``max failure ratio``."""
+    """Converts ``MaxFailureRatio`` to ``max failure ratio``."""
     text = "".join(
         f" {c.lower()}" if c.isupper() and i and not name[i - 1].isupper() else c for i, c in enumerate(name)
     )
@@ -220,12 +228,16 @@ _DERIVED = frozenset({PLATFORMS, ("TaskTemplate", "ForceUpdate"), ("Labels", "co
 
 
 def changed_values(field_changes: Iterable[FieldChange], networks: Mapping[str, str]) -> tuple[ChangedValue, ...]:
-    """Describes changes, with secrets redacted and derived values omitted."""
+    """Converts spec changes to rows for display, with secrets redacted. Omits derived fields, such as the image's
+    platforms.
+    """
     return tuple(_changed_value(change, networks) for change in field_changes if change.path[:3] not in _DERIVED)
 
 
 def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
-    """Returns the task template's lists that only change order, which also restarts tasks."""
+    """Returns a row for each list in the container spec, such as ``Env``, whose entries were only reordered. Reordering
+    also restarts tasks.
+    """
     rows = []
     for path in _KEYED:
         old, new = (keyed(path, nested(spec, *path)) or {} for spec in (before, after))
@@ -283,7 +295,7 @@ def _attached(value: Any) -> str:
 def _format_file(value: Any) -> str:
     """Formats the mode and owner of a secret or config file; its name and target are part of the field path."""
     file = value.get("File") if isinstance(value, dict) else None
-    return f"mode {int(file.get('Mode') or 0):o} of {file.get('UID')}:{file.get('GID')}" if file else ""
+    return f"mode {int(file.get('Mode') or 0):o}, owner {file.get('UID')}:{file.get('GID')}" if file else ""
 
 
 #: Numeric fields that are shown with a unit.
@@ -296,7 +308,7 @@ _UNITS: Mapping[str, Callable[[int], str]] = {
 
 
 def _format_value(path: Path, value: Any) -> str:
-    """Formats a value on one line, secrets included."""
+    """Formats a spec value on one line, without redacting secrets."""
     if value is None:
         return ""
     if path[:-1] == (*CONTAINER, "Env"):

@@ -1,4 +1,4 @@
-"""Checks ``docker service`` commands for what the engine would reject, or accept but never run.
+"""Checks ``docker service`` commands for settings that the engine rejects, or accepts but cannot run.
 
 Specs are checked against the swarm: names, ports, networks, mounts, drivers and placement.
 """
@@ -42,19 +42,19 @@ _ABSOLUTE = ("/", "{{")
 
 @dataclass(frozen=True, slots=True)
 class CheckedService:
-    """A service as it would be after the change."""
+    """The service to check, as it would be after the create or update command."""
 
     spec: Spec
     service: Service
     updating: bool
 
     def flag(self, name: str) -> str:
-        """Returns the flag name for this command: ``network-add`` instead of ``network`` in an update."""
+        """Returns a repeatable flag's name: ``network`` in a create, ``network-add`` in an update."""
         return f"{name}-add" if self.updating else name
 
 
-def subject(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
-    """Decodes a spec into the domain model; ``id`` is the service's ID if it exists."""
+def checked_service(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
+    """Builds the ``CheckedService`` for a service spec; ``id`` is the service's ID if it already exists."""
     body = msgspec.json.encode([{"ID": id or _NEW, "Spec": spec}])
     return CheckedService(spec, decode.services(body)[0], updating)
 
@@ -99,14 +99,14 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
         key = (port.published, port.protocol, port.mode)
         shown = f"{port.published}/{port.protocol}" if port.protocol != "tcp" else str(port.published)
         if not port.target:
-            yield error("A published port needs the container's port.", flag, "8080:80")
+            yield error("A published port needs a target port.", flag, "8080:80")
         if port.mode == "ingress" and checked.service.endpoint_mode == "dnsrr":
             message = "port published with ingress mode can't be used with dnsrr mode"
             yield error(message, flag, f"published={port.published},target={port.target},mode=host")
         if not port.published:
             continue
         if key in seen:
-            yield error(f"Port {shown} is published twice.", flag, "each port once")
+            yield error(f"Port {shown} is published twice.", flag, "publish each port once")
         seen.add(key)
         for other in others:
             if (other.port, other.protocol) == (port.published, port.protocol):
@@ -116,10 +116,14 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
 
 
 def taken_ports(spec: Spec, others: Mapping[str, Spec]) -> Iterator[Diagnostic]:
-    """Yields port conflicts between a new service and other services, given as specs by ID."""
-    services = (subject(other, id).service for id, other in others.items())
+    """Yields an error for each port in ``spec`` that cannot be published, such as one that another service uses.
+    ``others`` maps service IDs to specs.
+    """
+    services = (checked_service(other, id).service for id, other in others.items())
     snapshot = Snapshot(services={service.id: service for service in services})
-    return (one for one in _ports(subject(spec), snapshot) if one.severity is Severity.ERROR)
+    return (
+        diagnostic for diagnostic in _ports(checked_service(spec), snapshot) if diagnostic.severity is Severity.ERROR
+    )
 
 
 def _port_conflict(
@@ -128,12 +132,12 @@ def _port_conflict(
     nodes = [snapshot.nodes[i].name for i in other.node_ids if i in snapshot.nodes]
     where = f" on {listing(nodes, 3)}" if nodes else ""
     if other.mode == "container":
-        yield warning(f"Port {shown} is taken by container {other.name}{where}.", flag, instead)
+        yield warning(f"Port {shown} is in use by container {other.name}{where}.", flag, instead)
     elif mode == "ingress" or other.mode == "ingress":
         how = " in host mode" if other.mode == "host" else ""
         yield error(f"{shown} is published by {other.name}{how}", flag, instead)
     elif service.mode.is_global or len(nodes) + (service.replicas or 1) > len(snapshot.nodes):
-        message = f"Port {shown} is taken by {other.name} in host mode{where}: tasks would wait for a free node."
+        message = f"Port {shown} is in use by {other.name} in host mode{where}: tasks would wait for a free node."
         yield warning(message, flag, instead)
 
 
@@ -159,7 +163,7 @@ def _networks(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnosti
 
 def _addresses(service: Service, network: Network, snapshot: Snapshot, flag: str) -> Iterator[Diagnostic]:
     if not network.subnets:
-        message = f"{network.name} never got a subnet: tasks on it would stay in state New."
+        message = f"{network.name} was never allocated a subnet: tasks on it would stay in state New."
         yield error(message, flag, "remove it and create it again with --subnet")
         return
     free = relations(snapshot).addresses(network).free
@@ -169,7 +173,7 @@ def _addresses(service: Service, network: Network, snapshot: Snapshot, flag: str
     needed = count + 1 if before is None else count - (before.replicas or 0)
     if free is not None and needed > free:
         message = f"{network.name} has {plural(free, 'free address', 'free addresses')}, and {needed} are needed."
-        yield warning(f"{message} Tasks beyond that would wait.", flag, "a network with a larger subnet")
+        yield warning(f"{message} The remaining tasks would wait.", flag, "a network with a larger subnet")
 
 
 def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> Iterator[Diagnostic]:
@@ -182,7 +186,7 @@ def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> It
             message = "Engines up to 29.7 drop bind-create-src from a service."
             yield warning(message, flag, f"create {source} on the nodes first")
         if target in seen:
-            yield error(f"ContainerSpec: duplicate mount point: {target}", flag, "each target once")
+            yield error(f"ContainerSpec: duplicate mount point: {target}", flag, "use each target once")
         seen.add(target)
         if kind not in MOUNT_TYPES:
             yield error(f'invalid MountType: "{kind}"', flag, listing(MOUNT_TYPES, 8))
@@ -190,7 +194,7 @@ def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> It
             yield error(f"invalid mount target, must be an absolute path: {target}", flag, f"/{target.lstrip('./')}")
         if kind == "bind" and not source.startswith(_ABSOLUTE):
             text = f"{source or 'An empty source'} is not an absolute path: no task would start."
-            yield error(text, flag, "the folder's whole path, such as /srv/data")
+            yield error(text, flag, "an absolute path, such as /srv/data")
         elif kind == "bind" and several:
             yield note(f"{source} must exist on every node that runs a task.", flag)
         elif kind == "volume" and source and not _VOLUME.fullmatch(_TEMPLATE.sub("00", source)):
@@ -198,7 +202,7 @@ def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> It
         elif kind == "volume" and several and source:
             yield from _volume(mount, source, snapshot, flag)
         if kind == "tmpfs" and source:
-            yield error("ContainerSpec: source must not be specified for tmpfs", flag, "leave source out")
+            yield error("ContainerSpec: source must not be specified for tmpfs", flag, "omit source")
 
 
 def _swap(spec: Spec) -> Iterator[Diagnostic]:
@@ -252,7 +256,7 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """``service create``."""
+    """Checks ``service create``."""
     try:
         build = new_spec(request, context.env)
     except BadCommand as failure:
@@ -264,19 +268,21 @@ def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) ->
         # Warnings begin with their flag.
         flag = text.partition(" ")[0]
         yield warning(text, flag.removeprefix("--") if flag.startswith("--") else "")
-    yield from _check_spec(subject(build.spec), snapshot, context.env.api_version)
+    yield from _check_spec(checked_service(build.spec), snapshot, context.env.api_version)
 
 
 def update(
     request: ServiceUpdate | ServiceScale | ServiceRollback, snapshot: Snapshot, context: CheckContext
 ) -> Iterator[Diagnostic]:
-    """``service update``, ``scale`` and ``rollback``; omits problems that the service already had."""
+    """Checks ``service update``, ``scale`` and ``rollback``; omits problems that the service already had."""
     yield from unknown(request.subjects, snapshot, Kind.SERVICE)
     if context.before is None or context.after is None:
         return
     service = find_service(snapshot, str(context.after.get("Name", "")))
     old, new = (
-        _check_spec(subject(spec, service.id if service else "", updating=True), snapshot, context.env.api_version)
+        _check_spec(
+            checked_service(spec, service.id if service else "", updating=True), snapshot, context.env.api_version
+        )
         for spec in (context.before, context.after)
     )
     existing = {finding.message for finding in old}
@@ -284,7 +290,7 @@ def update(
 
 
 def scale(request: ServiceScale, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """``service scale``."""
+    """Checks ``service scale``."""
     for service in _services(request, snapshot):
         if service.mode not in (Mode.REPLICATED, Mode.REPLICATED_JOB):
             message = f"{service.name} is {service.mode}: it runs one task on each node that its constraints allow."
@@ -295,7 +301,7 @@ def scale(request: ServiceScale, snapshot: Snapshot, context: CheckContext) -> I
 def rollback(
     request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, context: CheckContext
 ) -> Iterator[Diagnostic]:
-    """``service rollback``, and ``update --rollback``."""
+    """Checks ``service rollback`` and ``service update --rollback``."""
     for service in _services(request, snapshot):
         if not service.previous_image:
             yield error(f"{service.name} has no previous spec to roll back to.", "SERVICE", "use docker service update")
@@ -303,7 +309,7 @@ def rollback(
 
 
 def remove(request: ServiceRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
-    """``service rm``."""
+    """Checks ``service rm``."""
     return unknown(request.subjects, snapshot, Kind.SERVICE)
 
 

@@ -6,13 +6,13 @@ import asyncio
 import copy
 from typing import Any
 
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.image_reference import with_digest, with_tag
 from backends.change.service.parts import Build, SpecPart
 from backends.change.service.requests import ServiceCreate, ServiceRollback, ServiceScale, ServiceUpdate
-from backends.change.spec import Spec, assign, nested, sub
+from backends.change.spec import Spec, assign, ensure_dict, nested
 from backends.change.steps import Recorder, awaited_id, filters, image_segments, name_segment, query, segment
 from backends.errors import ApiError, NotFound, TimedOut
 
@@ -21,7 +21,9 @@ _REGISTRY_TIMEOUT = 30.0
 
 
 def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
-    """Builds the parts of the spec that need no engine lookup. Raises ``BadCommand`` with every error found."""
+    """Builds the spec for ``service create``, except for the IDs and image digest that need an engine lookup. Raises
+    ``BadCommand`` with every error found.
+    """
     _require_image(request.image, "IMAGE")
     container: Spec = {"Image": request.image, "Init": False, "DNSConfig": {}}
     if request.command:
@@ -41,7 +43,7 @@ def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:
     _apply(build, ServiceCreate.flags, request.options)
     rollout = next((name for name in request.options if name.startswith(("update-", "rollback-"))), "")
     if rollout and not spec["Mode"].keys().isdisjoint(("ReplicatedJob", "GlobalJob")):
-        raise refuse("update and rollback configuration is not supported for jobs", rollout, "leave it out")
+        raise refuse("update and rollback configuration is not supported for jobs", rollout, "omit it")
     return build
 
 
@@ -59,7 +61,7 @@ def updated_spec(before: Spec, options: OptionSet, env: CommandEnvironment) -> B
 
 def _require_image(image: str, flag: str) -> None:
     if not image.strip():
-        raise refuse("An image is needed.", flag, "such as nginx:1.27")
+        raise refuse("An image is required.", flag, "such as nginx:1.27")
 
 
 def _apply(build: Build, table: FlagTable, options: OptionSet) -> None:
@@ -78,7 +80,7 @@ def _apply(build: Build, table: FlagTable, options: OptionSet) -> None:
 
 
 async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``service create``. Raises ``BadCommand`` and ``backends.errors``."""
+    """Compiles ``service create``. Raises ``BadCommand`` and ``backends.errors``."""
     build = new_spec(request, env)
     attached = await _attachments(build, recorder, "network")
     if attached:
@@ -91,13 +93,13 @@ async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnviron
 
 
 async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``service update``. Raises ``BadCommand`` and ``backends.errors``."""
+    """Compiles ``service update``. Raises ``BadCommand`` and ``backends.errors``."""
     service = await _service(request.name, recorder)
     options = request.options
     params = {}
     if options.flag("rollback"):
         if set(options) - {"rollback", "detach", "quiet"}:
-            raise refuse("other flags may not be combined with --rollback", "rollback", "leave the others out")
+            raise refuse("other flags may not be combined with --rollback", "rollback", "omit the other flags")
         params["rollback"] = "previous"
     build = updated_spec(service.get("Spec") or {}, options, env)
     if build.networks or build.networks_removed:
@@ -114,17 +116,17 @@ async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnviron
 
 
 async def rollback(request: ServiceRollback, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``service rollback``: the engine substitutes the previous spec for the one sent."""
+    """Compiles ``service rollback``. The engine ignores the spec that is sent and restores the previous one."""
     service = await _service(request.name, recorder)
     _replace(service, copy.deepcopy(service.get("Spec") or {}), recorder, {"rollback": "previous"})
 
 
 async def scale(request: ServiceScale, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``service scale``, one service after the other."""
+    """Compiles ``service scale``, one service at a time."""
     for name, count in request.replicas:
         service = await _service(name, recorder)
         spec = copy.deepcopy(service.get("Spec") or {})
-        mode = sub(spec, "Mode")
+        mode = ensure_dict(spec, "Mode")
         if isinstance(mode.get("Replicated"), dict):
             mode["Replicated"]["Replicas"] = count
         elif isinstance(mode.get("ReplicatedJob"), dict):
@@ -142,7 +144,7 @@ async def _service(name: str, recorder: Recorder) -> Spec:
 def _replace(
     service: Spec, after: Spec, recorder: Recorder, params: dict[str, str] | None = None, auth: str = ""
 ) -> None:
-    """Records the write that replaces a service's spec."""
+    """Records, without sending it, the API request that replaces a service's spec with ``after``."""
     recorder.update("service", service, after, str(nested(service, "Spec", "Name") or ""), params, _headers(auth))
 
 
@@ -160,31 +162,35 @@ async def _network_id(name: str, recorder: Recorder, flag: str) -> str:
     try:
         network = await recorder.get(f"/networks/{segment(name)}{query(scope='swarm')}")
     except NotFound as error:
-        raise refuse(error.original, flag, "the name of a network of the swarm") from error
+        raise refuse(error.original, flag, "the name of a swarm network") from error
     return str(network.get("Id", ""))
 
 
 async def _attachments(build: Build, recorder: Recorder, flag: str) -> list[Spec]:
-    """Returns the attachments to add, in the order typed, with names resolved to IDs."""
+    """Returns the network attachments to add, in command-line order, with network names resolved to IDs."""
     return [{**new, "Target": await _network_id(new["Target"], recorder, flag)} for new in build.networks]
 
 
 async def _change_networks(build: Build, recorder: Recorder) -> None:
-    """Applies ``--network-rm`` and ``--network-add``. Moves the attachments of old specs into the task template."""
+    """Applies ``--network-rm`` and ``--network-add``. Moves legacy top-level network attachments into the task
+    template.
+    """
     before = build.task.get("Networks") or build.spec.get("Networks") or []
     build.spec.pop("Networks", None)
     removed_ids = [await _network_id(name, recorder, "network-rm") for name in build.networks_removed]
-    kept = [attachment for attachment in before if attachment.get("Target") not in removed_ids]
+    attachments = [attachment for attachment in before if attachment.get("Target") not in removed_ids]
     for new, attachment in zip(build.networks, await _attachments(build, recorder, "network-add"), strict=True):
-        if any(_target(other) == attachment["Target"] for other in kept):
+        if any(_target(other) == attachment["Target"] for other in attachments):
             message = f"service is already attached to network {new['Target']}"
-            raise refuse(message, "network-add", "leave it out")
-        kept.append(attachment)
-    assign(build.task, "Networks", sorted(kept, key=_target))
+            raise refuse(message, "network-add", "omit it")
+        attachments.append(attachment)
+    assign(build.task, "Networks", sorted(attachments, key=_target))
 
 
 async def _add_references(build: Build, recorder: Recorder, env: CommandEnvironment) -> None:
-    """Adds secrets and configs with their IDs, and the ID of a credential spec's config."""
+    """Looks up the IDs of the requested secrets and configs, including a credential spec's config, and adds them to the
+    container spec.
+    """
     for kind, pending in build.references.items():
         resolved = await _references(pending, kind, recorder, env)
         if resolved:
@@ -235,7 +241,7 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
     """
     image = build.container["Image"] = with_tag(str(build.container.get("Image", "")))
     # Engines before API 1.30 cannot query a registry.
-    if options.flag("no-resolve-image") or newer("1.30", recorder.api_version):
+    if options.flag("no-resolve-image") or requires_newer_api("1.30", recorder.api_version):
         return
     path = f"/distribution/{image_segments(image)}/json"
     try:
@@ -251,11 +257,14 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
         build.container["Image"] = with_digest(image, str(digest))
     platforms = [_platform(platform) for platform in distribution.get("Platforms") or ()]
     if platforms:
-        sub(build.task, "Placement")["Platforms"] = platforms
+        ensure_dict(build.task, "Placement")["Platforms"] = platforms
 
 
 def _platform(platform: Spec) -> Spec:
-    """Drops the variant, and for ARM also the architecture, since nodes report it under other names."""
+    """Converts a registry platform to a placement platform, without the variant.
+
+    The architecture ``arm`` is dropped too, because nodes report it under other names.
+    """
     result: Spec = {}
     architecture = str(platform.get("architecture", ""))
     assign(result, "Architecture", "" if architecture.lower() == "arm" else architecture)

@@ -1,4 +1,4 @@
-"""The parts of a service spec that configure its containers."""
+"""Converts between ``docker service`` flags and the ``ContainerSpec`` fields of a service spec."""
 
 from __future__ import annotations
 
@@ -10,17 +10,19 @@ from backends.change.cli.check_values import capability
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.value_types import CREDENTIAL, ULIMIT
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, last, same_members
-from backends.change.spec import Spec, assign, nested, sub
+from backends.change.spec import Spec, assign, ensure_dict, nested
 
 #: ``ALL`` means every capability; ``RESET`` clears the list (``update`` only).
 _ALL, _RESET = "ALL", "RESET"
 
 
 class EnvPart:
-    """``--env`` and ``--env-file``; a bare name takes its value from this process's environment."""
+    """Handles ``--env`` and ``--env-file``. A name without ``=`` takes its value from this process's environment."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Applies files first, then flags; a later variable overrides an earlier one of the same name."""
+        """Sets ``Env`` from the env files, then from ``--env``; a later variable overrides an earlier one of the same
+        name.
+        """
         variables: list[str] = []
         for path in flag_values.get("env-file", ()):
             variables += env_file(build.env.text(path, "env-file"), path, build.env.environ)
@@ -32,7 +34,7 @@ class EnvPart:
         assign(build.container, "Env", kept)
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes by name; adds or replaces in place."""
+        """Applies ``--env-rm`` and ``--env-add``. A variable that already exists keeps its position."""
         removed = flag_values.get("env-rm", ())
         variables = [v for v in build.container.get("Env") or () if _name(v) not in removed]
         if "env-add" in flag_values:
@@ -49,12 +51,12 @@ def _name(variable: str) -> str:
 
 
 def resolve_env(texts: Iterable[str], environ: Mapping[str, str]) -> list[str]:
-    """Fills in the value of each bare variable name from ``environ``."""
+    """Expands each ``NAME`` without a value to ``NAME=value``, if ``environ`` defines it."""
     return [f"{text}={environ[text]}" if "=" not in text and text in environ else text for text in texts]
 
 
 def env_file(text: str, path: str, environ: Mapping[str, str], flag: str = "env-file") -> list[str]:
-    """Variables of an env file (docker/cli ``pkg/kvfile``). Raises ``BadCommand``."""
+    """Parses the variables of an env file, like docker/cli ``pkg/kvfile``. Raises ``BadCommand``."""
     variables: list[str] = []
     for line in text.split("\n"):
         line = line.removesuffix("\r").lstrip()
@@ -76,7 +78,7 @@ ENV = EnvPart()
 
 
 class HealthPart:
-    """``--health-*`` and ``--no-healthcheck``."""
+    """Handles ``--health-*`` and ``--no-healthcheck``."""
 
     _fields: Mapping[str, str] = {
         "health-cmd": "Test",
@@ -107,7 +109,7 @@ class HealthPart:
                 raise refuse("--no-healthcheck conflicts with --health-* options", "no-healthcheck", "one or the other")
             build.container["Healthcheck"] = {"Test": ["NONE"]}
         elif flags or build.updating:
-            check = sub(build.container, "Healthcheck")
+            check = ensure_dict(build.container, "Healthcheck")
             if (check.get("Test") or [""])[0] == "NONE":
                 check.pop("Test")
             for flag in flags:
@@ -115,7 +117,7 @@ class HealthPart:
                 assign(check, self._fields[flag], ["CMD-SHELL", value] if value and flag == "health-cmd" else value)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Reads the health check; an exec-form test, which no flag can express, is shown shell-quoted."""
+        """Returns the health check flags. An exec-form test, which no flag can express, is shell-quoted."""
         check = nested(spec, *CONTAINER, "Healthcheck")
         if not isinstance(check, dict):
             return {}
@@ -135,17 +137,18 @@ HEALTH = HealthPart()
 
 
 class CredentialPart:
-    """``--credential-spec``; ``config://NAME`` also adds that config, whose ID is looked up later."""
+    """Handles ``--credential-spec``. ``config://NAME`` also attaches that config, whose ID is looked up later."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Replaces the credential spec, or removes it if the value is empty.
-
-        Drops configs that only the old one needed.
+        """Replaces the credential spec, or removes it if the value is empty. Removes configs that only the old
+        credential spec used.
         """
         credential = dict(flag_values["credential-spec"][-1])
         configs = build.container.get("Configs") or ()
-        kept = [c for c in configs if c.get("Runtime") is None or c.get("ConfigName") == credential.get("Config")]
-        assign(build.container, "Configs", kept)
+        remaining_configs = [
+            c for c in configs if c.get("Runtime") is None or c.get("ConfigName") == credential.get("Config")
+        ]
+        assign(build.container, "Configs", remaining_configs)
         privileges = build.container.get("Privileges")
         if not credential:
             if isinstance(privileges, dict):
@@ -175,24 +178,26 @@ CREDENTIALS = CredentialPart()
 
 
 class HostPart:
-    """``--host``: entries of ``/etc/hosts``; ``ADDRESS NAME [ALIAS…]`` in the spec."""
+    """Handles ``--host``: entries of ``/etc/hosts``, stored in the spec as ``ADDRESS NAME [ALIAS…]``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         build.container["Hosts"] = _entries(flag_values["host"])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes hostnames (only from matching entries if an address is given) and appends new entries."""
+        """Applies ``--host-rm`` and ``--host-add``. ``--host-rm NAME:IP`` removes the name only from entries with that
+        IP.
+        """
         removed = [text.partition(":") for text in flag_values.get("host-rm", ())]
-        kept: list[str] = []
+        entries: list[str] = []
         for line in build.container.get("Hosts") or ():
             address, *names = line.split()
             names = [n for n in names if not any(n == name and ip in ("", address) for name, _, ip in removed)]
             if names:
-                kept.append(" ".join((address, *names)))
-        assign(build.container, "Hosts", list(dict.fromkeys(kept + _entries(flag_values.get("host-add", ())))))
+                entries.append(" ".join((address, *names)))
+        assign(build.container, "Hosts", list(dict.fromkeys(entries + _entries(flag_values.get("host-add", ())))))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """An entry with aliases becomes several flags."""
+        """Returns the ``--host`` values. An entry with aliases becomes several values."""
         lines = [line.split() for line in nested(spec, *CONTAINER, "Hosts") or ()]
         return {"host": [f"{host}:{line[0]}" for line in lines for host in line[1:]]}
 
@@ -205,7 +210,7 @@ HOSTS = HostPart()
 
 
 class UlimitPart:
-    """``--ulimit``, sorted by name."""
+    """Handles ``--ulimit``. The spec lists the limits sorted by name."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         assign(build.container, "Ulimits", _by_name(flag_values["ulimit"]))
@@ -230,12 +235,12 @@ ULIMITS = UlimitPart()
 
 
 class CapabilityPart:
-    """``--cap-add`` and ``--cap-drop``; adding a capability wins over dropping it."""
+    """Handles ``--cap-add`` and ``--cap-drop``. A capability given in both is added."""
 
     _fields: Mapping[str, str] = {"cap-add": "CapabilityAdd", "cap-drop": "CapabilityDrop"}
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Writes both lists, sorted; ``ALL`` replaces all other entries."""
+        """Writes the sorted add and drop lists. If a list contains ``ALL``, its other entries are omitted."""
         add, drop = ({capability(text) for text in flag_values.get(flag, ())} for flag in self._fields)
         add = {_ALL} if _ALL in add else add
         drop = {_ALL} if _ALL in drop else drop
@@ -243,7 +248,9 @@ class CapabilityPart:
         assign(build.container, "CapabilityDrop", sorted(drop - add - {_RESET}))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Treats capabilities as tri-state: adding a dropped one only un-drops it, and vice versa."""
+        """Updates the add and drop lists like the docker CLI: adding a dropped capability only cancels the drop, and
+        vice versa.
+        """
         before = [build.container.get(field) or () for field in self._fields.values()]
         add, drop = ({capability(text) for text in texts} for texts in before)
         to_add, to_drop = ({capability(text) for text in flag_values.get(flag, ())} for flag in self._fields)

@@ -1,7 +1,7 @@
 """Determines whether a service change has converged, from its update status and running tasks.
 
-The docker CLI reports a rollback as "converged" and a rollout that continues past failures as "completed". Here the
-first is a failure, and the second is evaluated by the tasks that are running.
+The docker CLI reports a rollback as "converged", and a rollout that continues past failures as "completed". This module
+treats the rollback as a failure, and rates the continued rollout by its running tasks.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from backends.state.service_health import (
     slots_of,
     wanted_tasks,
 )
-from backends.state.wording import duration, listing, plural
+from backends.state.wording import count_of, duration, listing, plural
 
 
 class ConvergenceState(StrEnum):
-    """State of a change."""
+    """Whether a change to a service or node is still in progress, has converged, or has failed."""
 
     WORKING = "working"
     CONVERGED = "converged"
@@ -46,17 +46,18 @@ class ConvergenceState(StrEnum):
 
     @property
     def ended(self) -> bool:
-        """True unless the change is still in progress."""
         return self is not ConvergenceState.WORKING
 
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """A change being watched for convergence."""
+    """A service change to watch until it converges, with the service's state before the change."""
 
     service_id: str
     replaces: bool = True
-    """Whether tasks are replaced (``strongest_effect``); otherwise only their number matters."""
+    """True if the change replaces the service's tasks. If false, convergence depends only on the number of running
+    tasks.
+    """
     old_tasks: frozenset[str] = frozenset()
     """IDs of the service's tasks before the change was sent. Timestamps are not used because node clocks differ."""
     started_before: float | None = None
@@ -70,7 +71,7 @@ class Watch:
     name: str = ""
     """The service's name, for showing the progress of several services."""
     written: bool = True
-    """False for a service that a deploy left unchanged."""
+    """True if a create or update was sent for the service; false if a stack deploy left it unchanged."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,19 +83,19 @@ class Convergence:
     running: int = 0
     wanted: int = 0
     failures: tuple[str, ...] = ()
-    """Full, distinct errors of failed and pending tasks, newest first."""
+    """Distinct, untruncated error messages of failed and pending tasks, newest first."""
     waiting: str = ""
     """Why a new task cannot be scheduled; empty if none is pending."""
     wait: float | None = None
-    """Seconds until the next evaluation even if nothing changes; ``None`` waits for a change."""
+    """Seconds until the next evaluation even if nothing changes; ``None`` means only re-evaluate on a change."""
     took: float = 0.0
-    """Seconds from sending until all tasks were running, excluding the monitor period."""
+    """Seconds from sending the change until all tasks were running, excluding the update's monitor period."""
     completed: int = 0
-    """Replicas that exited with 0 and are not restarted; they count as ``running``."""
+    """Number of replicas that exited with 0 and are not restarted; they count as ``running``."""
     hint: str = ""
-    """The fix for a failure, if it is not a rollback of the change."""
+    """The suggested fix for a failure, if it is something other than a rollback."""
     note: str = ""
-    """A caveat on the success: ``no node can run web``."""
+    """A caveat for a successful change: ``no node can run web``."""
 
 
 _Facts = tuple[int, int, tuple[str, ...], str]
@@ -103,15 +104,16 @@ _Facts = tuple[int, int, tuple[str, ...], str]
 def evaluate_convergence(
     watch: Watch, snapshot: Snapshot, *, elapsed: float = 0.0, steady: float = 0.0, seen: float | None = None
 ) -> Convergence:
-    """Evaluates a change against a snapshot.
+    """Determines from a snapshot whether a service change has converged, has failed or is still in progress.
 
-    Times are in seconds: ``elapsed`` since the change was sent, ``steady`` since all tasks have been running, and
-    ``seen`` since the service first showed the change (``None`` if it has not yet). The snapshot is assumed to be
-    current; ``ChangeWatcher`` holds back results that are based on stale listings.
+    All times are in seconds. ``elapsed`` is the time since the change was sent, ``steady`` is how long all tasks have
+    been running, and ``seen`` is the time since the service first reflected the change (``None`` if it has not yet).
+
+    The snapshot is assumed to be current; ``ChangeWatcher`` withholds results that are based on stale listings.
     """
     service = snapshot.services.get(watch.service_id)
     if service is None:
-        return Convergence(ConvergenceState.GONE, "The service is gone.")
+        return Convergence(ConvergenceState.GONE, "The service no longer exists.")
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if t.iteration == service.iteration]
     if service.version <= watch.version:
         before = (0, _desired_tasks(service, snapshot), (), _waiting(service, tasks, watch))
@@ -179,10 +181,12 @@ def evaluate_convergence(
         remaining = min(remaining, _MONITOR - steady)  # no sign that it needs the full monitor period
     failed = sum(t.failed for t in relevant)
     result = _evaluate_counts(service, facts, remaining, failed, alive, _has_stopping_tasks(tasks, snapshot))
-    kept = [snapshot.node_name(t.node_id) for t in live if t.node_id in paused and replaces and t.id in watch.old_tasks]
-    note = f"{service.name} keeps its old task on paused {listing(sorted(kept))}" if kept else ""
+    paused_nodes = [
+        snapshot.node_name(t.node_id) for t in live if t.node_id in paused and replaces and t.id in watch.old_tasks
+    ]
+    note = f"{service.name} keeps its old task on paused node {listing(sorted(paused_nodes))}" if paused_nodes else ""
     if not note and rollout == "completed" and failed and result.failures:
-        note = f"{plural(failed, 'new task')} of {service.name} failed first: {result.failures[0]}"
+        note = f"{plural(failed, 'new task')} of {service.name} failed during the update: {result.failures[0]}"
     return replace(result, completed=done, note=note)
 
 
@@ -192,8 +196,8 @@ _ROLLOUT_GRACE = 3.0
 _MONITOR = 5.0
 #: Number of failed tasks, with none running, at which a change counts as failed.
 _MAX_FAILED_TASKS = 3
-_EXITED = "A new task exited with 0 soon after its start."
-_EXITED_OR_UNHEALTHY = "A new task failed its health check, or exited with 0 soon after its start."
+_EXITED = "A new task exited with code 0 soon after starting."
+_EXITED_OR_UNHEALTHY = "A new task failed its health check, or exited with code 0 soon after starting."
 _CHECK_HEALTH = "Try the health command in a container of the image. "
 _ROLLOUT_LABELS = {
     "updating": "updating",
@@ -213,17 +217,17 @@ def _evaluate_rollout(state: str, service: Service, watch: Watch, facts: _Facts)
     if state in ("paused", "rollback_paused"):
         message = _with_reason(f"The {label} of {service.name} paused.", service, failures)
         # Swarm drops the previous spec on an automatic rollback, and a second rollback would undo the first.
-        hint = "Fix the cause; docker service update --force then continues." if state == "rollback_paused" else ""
+        hint = "Fix the cause, then continue with docker service update --force." if state == "rollback_paused" else ""
         return replace(Convergence(ConvergenceState.PAUSED, message, *facts), hint=hint)
     if state == "rollback_completed":
-        return Convergence(ConvergenceState.CONVERGED, f"{service.name} is rolled back.", *facts)
+        return Convergence(ConvergenceState.CONVERGED, f"{service.name} was rolled back.", *facts)
     return Convergence(
         ConvergenceState.WORKING, f"{service.name} is {label}: {running} of {desired} tasks replaced.", *facts
     )
 
 
 def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergence:
-    """Evaluates a global service or job that no node can run."""
+    """Returns the status of a global service or job that no node can run: converged, after a short grace period."""
     note = f"no node can run {service.name}"
     if elapsed < _ROLLOUT_GRACE:  # a very recent node change may not be visible yet
         return Convergence(
@@ -235,7 +239,8 @@ def _without_tasks(service: Service, facts: _Facts, elapsed: float) -> Convergen
 def _one_shot(
     service: Service, rollout: str | None, tasks: Sequence[Task], facts: _Facts, done: int, elapsed: float
 ) -> Convergence | None:
-    """Evaluates a service with ``done`` completed replicas; ``None`` if the usual rules apply.
+    """Returns the status of a service in which ``done`` replicas exited with 0 and are not restarted; ``None`` if the
+    usual rules apply.
 
     Swarm treats any task that exits during a rollout as a failure, and pauses.
     """
@@ -256,7 +261,7 @@ def _one_shot(
         return Convergence(ConvergenceState.WORKING, f"{done} of {desired} completed.", *facts, completed=done)
     message = (
         f"The update of {service.name} paused after {count} of {desired} tasks: Swarm counts a task that completes as a"
-        " failure. With --update-failure-action continue all of them run."
+        " failure. With --update-failure-action continue, all of them run."
     )
     return Convergence(ConvergenceState.PAUSED, message, *facts, completed=done)
 
@@ -286,7 +291,7 @@ def _waiting(service: Service, tasks: Sequence[Task], watch: Watch) -> str:
     newest = {(t.slot, "" if t.slot else t.node_id): t for t in sorted(tasks, key=lambda t: t.created or 0.0)}
     pending = (t for t in newest.values() if t.state == "pending" and t.desired_state != "remove" and _is_new(t, watch))
     error = next((task.error for task in pending if task.error), "")
-    return f"{service.name} cannot be placed: {error}" if error else ""
+    return f"{service.name} cannot be scheduled: {error}" if error else ""
 
 
 def _failures(tasks: Sequence[Task]) -> tuple[str, ...]:
@@ -311,16 +316,16 @@ def _job(service: Service, tasks: Sequence[Task], facts: _Facts) -> Convergence:
 
 
 def _has_stopping_tasks(tasks: Sequence[Task], snapshot: Snapshot) -> bool:
-    """Checks for old tasks that are still stopping.
+    """Returns whether old tasks are still stopping.
 
-    Ignores nodes that are down, whose tasks stay that way for a day.
+    Ignores tasks on down nodes, which appear to be stopping for a day.
     """
     up = {id for id, node in snapshot.nodes.items() if node.state == "ready"}
     return any(t.desired_state != "running" and not t.is_over and t.node_id in up for t in tasks)
 
 
 def _monitor(service: Service) -> float:
-    """Returns the monitor period: the seconds for which all tasks must keep running."""
+    """Returns the service's update (or rollback) monitor period: the seconds for which new tasks must keep running."""
     back = service.update is not None and service.update.state == "rollback_started"
     config = service.rollback_config if back else service.update_config
     return config.monitor if config is not None else _MONITOR
@@ -329,14 +334,14 @@ def _monitor(service: Service) -> float:
 def _evaluate_counts(
     service: Service, facts: _Facts, remaining: float, failed: int, alive: bool, stopping: bool
 ) -> Convergence:
-    """Evaluates by task count.
+    """Evaluates convergence from the task counts.
 
-    All tasks must run for another ``remaining`` seconds; ``alive`` means that some task has not ended.
+    ``remaining`` is how many more seconds all tasks must keep running; ``alive`` is true if any task has not ended.
     """
     count, desired, failures, _ = facts
     if count == desired and not stopping:
         if remaining > 0 and desired:
-            message = f"{desired} of {desired} running; watching them for {duration(_monitor(service))}."
+            message = f"{desired} of {desired} running; monitoring them for {duration(_monitor(service))}."
             return Convergence(ConvergenceState.WORKING, message, *facts, wait=remaining)
         return Convergence(
             ConvergenceState.CONVERGED, f"{service.name} converged: {plural(desired, 'task')} running.", *facts
@@ -345,6 +350,8 @@ def _evaluate_counts(
         message = f"{count} of {desired} tasks of {service.name} completed, the others failed: {listing(failures[:1])}"
         return Convergence(ConvergenceState.FAILED, message, *facts)
     if desired and not count and ((failed and not alive) or failed >= max(_MAX_FAILED_TASKS, desired)):
-        return Convergence(ConvergenceState.FAILED, f"No task of {service.name} runs: {listing(failures[:1])}", *facts)
+        return Convergence(
+            ConvergenceState.FAILED, f"No task of {service.name} is running: {listing(failures[:1])}", *facts
+        )
     waiting = f" Last error: {failures[0]}" if failures else ""
-    return Convergence(ConvergenceState.WORKING, f"{count} of {desired} running.{waiting}", *facts)
+    return Convergence(ConvergenceState.WORKING, f"{count_of(count, desired, 'running')}.{waiting}", *facts)

@@ -1,7 +1,7 @@
-"""A service spec as the engine stores it.
+"""Normalizes a service spec to the form in which the engine stores it.
 
-The engine converts a spec to swarmkit's types and back (moby, ``daemon/cluster/convert``). That fills in enum defaults,
-drops fields that swarmkit lacks, and drops what the API version does not have (``adjustForAPIVersion``).
+The engine converts a spec to swarmkit's types and back (moby, ``daemon/cluster/convert``). This fills in enum defaults
+and drops the fields that swarmkit or the API version (``adjustForAPIVersion``) does not support.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import ipaddress
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from backends.change.cli.environment import newer
+from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.numbers import parse_float32
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.spec import Spec
@@ -97,7 +97,7 @@ def _normalized(path: Path, value: Any, api_version: str) -> Any:
     result = dict(_DEFAULTS.get(path, {}))
     for key, member in value.items():
         field = (*path, key)
-        if field in _DROPPED or (field in SINCE and newer(SINCE[field], api_version)):
+        if field in _DROPPED or (field in SINCE and requires_newer_api(SINCE[field], api_version)):
             continue
         stored = _normalized(field, member, api_version)
         if stored or isinstance(stored, dict) or (stored is not None and field in _POINTERS):
@@ -106,15 +106,15 @@ def _normalized(path: Path, value: Any, api_version: str) -> Any:
 
 
 def _address(text: Any, api_version: str) -> Any:
-    """Since API 1.52 the engine parses DNS servers, and stores them in the canonical form."""
-    if not newer("1.52", api_version) and "." not in str(text):
+    """Returns a DNS server address as the engine stores it: in canonical form since API 1.52."""
+    if not requires_newer_api("1.52", api_version) and "." not in str(text):
         with contextlib.suppress(ValueError):
             return str(ipaddress.IPv6Address(text))
     return text
 
 
 def _enum(value: Any, *choices: str) -> str:
-    """Matches an enum case-insensitively; an unknown value becomes the first choice."""
+    """Returns the choice that matches ``value`` case-insensitively, or else the first choice."""
     text = str(value).lower()
     return text if text in choices else choices[0]
 

@@ -43,12 +43,11 @@ _ENGINE_MANAGED = frozenset(
 
 
 def network_names(snapshot: Snapshot) -> dict[str, str]:
-    """Names of networks by ID."""
     return {id: network.name for id, network in snapshot.networks.items()}
 
 
 def as_create(spec: Mapping[str, Any], networks: Mapping[str, str] | None = None) -> ServiceCreate:
-    """Returns the ``service create`` request for a service like this one.
+    """Returns the ``service create`` request that reproduces a service spec.
 
     The image is given by tag, so its digest is resolved again. ``networks`` maps IDs to network names.
     """
@@ -96,9 +95,10 @@ def unreproduced_fields(spec: Mapping[str, Any], networks: Mapping[str, str] | N
 def update_of(
     name: str, before: Mapping[str, Any], edited: ServiceCreate, networks: Mapping[str, str] | None = None
 ) -> ServiceUpdate | tuple[FlagError, ...]:
-    """Returns the ``service update`` that applies a form's values to a service, or errors for impossible changes.
+    """Returns the ``service update`` request for the edits made in a service form, or errors for edits that an update
+    cannot make.
 
-    ``before`` is the spec as read; ``edited`` is ``as_create(before)`` after editing.
+    ``before`` is the spec fetched from the engine; ``edited`` is ``as_create(before)`` with the user's edits.
     """
     original = as_create(before, networks)
     flag_values: dict[str, list[str]] = {}
@@ -110,11 +110,14 @@ def update_of(
         elif old == new or flag.name in _PAIRS:
             continue
         elif flag.name in FIXED:
-            errors.append(FlagError(FIXED[flag.name], flag.name, instead="leave it as it was"))
+            errors.append(FlagError(FIXED[flag.name], flag.name, instead="leave it unchanged"))
         elif flag.name == "publish":
             errors += _ports(old, new, flag_values)
         elif flag.name in LISTED:
             flag_values[f"{flag.name}-rm"], flag_values[f"{flag.name}-add"] = _list_diff(flag.name, old, new)
+        elif flag.name == "memory-swap" and not new:  # 0 would mean no swap at all
+            message = "docker service update cannot unset the swap limit."
+            errors.append(FlagError(message, flag.name, instead="set a size, or -1 for unlimited"))
         else:
             flag_values[flag.name] = [new[-1] if new else _unset(flag)]
     _health(original, edited, flag_values)
@@ -130,12 +133,14 @@ def update_of(
 
 
 def _unset(flag: Flag) -> str:
-    """Returns the value that resets a flag: its default, without the explanation that may follow it."""
+    """Returns the value that resets a flag: its documented default up to the first comma (the rest is an explanation),
+    or else the empty value of its type.
+    """
     return flag.default.partition(",")[0] or _EMPTY.get(flag.type.name, "")
 
 
 def before_equals(text: str) -> str:
-    """The key of ``key=value``."""
+    """Returns the key of ``key=value``."""
     return text.partition("=")[0]
 
 
@@ -156,15 +161,15 @@ KEYS: Mapping[str, Callable[[str], str]] = {
 
 
 def _list_diff(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> tuple[list[str], list[str]]:
-    """Returns (values to remove, values to add)."""
+    """Returns (``--NAME-rm`` values, ``--NAME-add`` values) that change a repeatable flag from ``old`` to ``new``."""
     if name == "placement-pref":
         # Order matters, so all are rewritten.
         return list(old), list(new)
     key = KEYS.get(name, str)
     added = [text for text in new if text not in old]
     if name in _MAPS or name == "mount":
-        kept = {key(text) for text in new}
-        removed = [key(text) for text in old if key(text) not in kept]
+        new_keys = {key(text) for text in new}
+        removed = [key(text) for text in old if key(text) not in new_keys]
     else:
         # Changed values are removed first. Removing a name removes all of its values: the others are added again.
         added_keys = {key(text) for text in added}
@@ -181,8 +186,8 @@ def _ports(old: Iterable[str], new: Iterable[str], flag_values: dict[str, list[s
         for other in before:
             if other in after and _removal(other) == _removal(port):
                 message = (
-                    f"docker service update removes ports by the container's port, so {show_port(other)} would go with "
-                    f"{show_port(port)}."
+                    "docker service update removes ports by target port, "
+                    f"so removing {show_port(port)} would also remove {show_port(other)}."
                 )
                 return [FlagError(message, "publish", instead="change one at a time")]
     flag_values["publish-rm"] = [_removal(port) for port in removed]
@@ -191,7 +196,7 @@ def _ports(old: Iterable[str], new: Iterable[str], flag_values: dict[str, list[s
 
 
 def _removal(port: Mapping[str, Any]) -> str:
-    """A port as ``--publish-rm`` names it: by target, protocol and mode."""
+    """Formats a port for ``--publish-rm``, which matches by target, protocol and mode."""
     return show_port({key: value for key, value in port.items() if key != "PublishedPort"})
 
 
@@ -200,8 +205,10 @@ _PAIRS = ("cap-add", "cap-drop", "log-driver", "log-opt")
 
 
 def _health(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """``--no-healthcheck`` excludes the other health flags; any of them cancels it, and an empty command inherits the
-    image's.
+    """Makes the health check flags of a ``service update`` consistent, modifying ``flag_values`` in place.
+
+    If the edited service has ``--no-healthcheck``, the ``--health-*`` flags are dropped. If the edit removed ``--no-
+    healthcheck``, ``--health-cmd`` is sent even when empty, which restores the image's health check.
     """
     if edited.options.flag("no-healthcheck"):
         for name in [n for n in flag_values if n.startswith("health-")]:
@@ -224,7 +231,10 @@ def _log(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, 
 
 
 def _capabilities(original: ServiceCreate, edited: ServiceCreate, flag_values: dict[str, list[str]]) -> None:
-    """Resets and rewrites both lists; otherwise a capability moved between them would end up in neither."""
+    """If the capabilities changed, resets and rewrites both ``--cap-add`` and ``--cap-drop``.
+
+    Without the reset, a capability moved from one list to the other would end up in neither.
+    """
     flags = ("cap-add", "cap-drop")
     if any(original.options.values(flag) != edited.options.values(flag) for flag in flags):
         for flag in flags:

@@ -1,6 +1,7 @@
-"""The flags of ``docker service create`` and ``update``, each declared once, in the order of forms and rendered lines.
+"""The flags of ``docker service create`` and ``update``, in the order used by forms and rendered commands.
 
-Names, help, types and API versions are those of docker/cli 28.2 (``cli/command/service/opts.go``).
+Each flag is declared once. Names, help, types and API versions are those of docker/cli 28.2
+(``cli/command/service/opts.go``).
 """
 
 from __future__ import annotations
@@ -51,8 +52,9 @@ def _listed(
     short: str = "",
     source: Source = Source.NONE,
 ) -> _Declared:
-    """Declares ``--NAME`` for create, and ``--NAME-add`` and ``--NAME-rm`` for update; ``texts`` is their help, in that
-    order.
+    """Declares ``--NAME`` for create, and ``--NAME-add`` and ``--NAME-rm`` for update.
+
+    ``texts`` contains the help texts of those three flags, in that order.
     """
     later = update_since or since
     flag = partial(Flag, section=section, part=part, repeatable=True, source=source)
@@ -69,17 +71,21 @@ def _scalar(
     path: Path,
     help: str,
     *,
-    kept: bool = False,
+    send_empty: bool = False,
     lowered: bool = False,
     part: type[Scalar] = Scalar,
     **more: Any,
 ) -> Flag:
-    """A flag that writes one value at a path; see ``Scalar`` for ``kept`` and ``lowered``."""
-    return Flag(name, type, help, section, part(name, path, type.show, kept, lowered), **more)
+    """Declares a flag that sets the one spec field at ``path``.
+
+    With ``send_empty``, an empty value is sent instead of omitted. ``lowered`` copies a quirk of the docker CLI, which
+    converts the value to lower case in ``service create`` only.
+    """
+    return Flag(name, type, help, section, part(name, path, type.show, send_empty, lowered), **more)
 
 
 def _container(name: str, type: ValueType, key: str, help: str, **more: Any) -> Flag:
-    """A flag that writes one field of ``ContainerSpec``."""
+    """Declares a flag that writes one field of ``ContainerSpec``."""
     return _scalar(name, type, more.pop("section", Section.CONTAINER), (*CONTAINER, key), help, **more)
 
 
@@ -88,8 +94,9 @@ def _resource(name: str, type: ValueType, path: Path, help: str, **more: Any) ->
 
 
 def _policy(path: Path, defaults: dict[str, Any], kept: tuple[str, ...], *flags: Flag) -> _Declared:
-    """Declares flags that share one object, each setting the key for its name: ``restart-max-attempts`` sets
-    ``MaxAttempts``.
+    """Declares flags that set fields of the same spec object.
+
+    Each field name is derived from the flag name: ``restart-max-attempts`` sets ``MaxAttempts``.
     """
     keys = {flag.name: "".join(map(str.capitalize, flag.name.split("-")[1:])) for flag in flags}
     part = Policy(path, defaults, {flag.name: (keys[flag.name], flag.type.show) for flag in flags}, kept)
@@ -317,7 +324,7 @@ _DECLARED: tuple[_Declared, ...] = (
             types.SWAP,
             ("SwapBytes",),
             "Swap on top of the memory limit (-1 for unlimited)",
-            kept=True,
+            send_empty=True,
             since="1.52",
         ),
         _resource(
@@ -325,7 +332,7 @@ _DECLARED: tuple[_Declared, ...] = (
             types.INT,
             ("MemorySwappiness",),
             "Tune memory swappiness (0-100), -1 to reset to default",
-            kept=True,
+            send_empty=True,
             default="-1",
             since="1.52",
         ),
@@ -411,7 +418,7 @@ _DECLARED: tuple[_Declared, ...] = (
         "label",
         types.LABEL,
         Section.LABELS,
-        TextMap("label", ("Labels",), kept=True),
+        TextMap("label", ("Labels",), send_empty=True),
         ("Service labels", "Add or update a service label", "Remove a label by its key"),
         short="l",
     ),
@@ -476,7 +483,7 @@ _DECLARED: tuple[_Declared, ...] = (
             "hostname",
             types.STRING,
             "Hostname",
-            "Container hostname; {{.Node.Hostname}} and the like are replaced",
+            "Container hostname; {{.Node.Hostname}} and similar templates are expanded",
             since="1.25",
         ),
         _container("tty", types.BOOL, "TTY", "Allocate a pseudo-TTY", short="t", since="1.25"),
@@ -485,7 +492,7 @@ _DECLARED: tuple[_Declared, ...] = (
             types.BOOL,
             "Init",
             "Use an init inside each service container to forward signals and reap processes",
-            kept=True,
+            send_empty=True,
             since="1.37",
         ),
         _container(
@@ -505,7 +512,7 @@ _DECLARED: tuple[_Declared, ...] = (
             "StopGracePeriod",
             "Time to wait before force killing a container",
             default="10s",
-            kept=True,
+            send_empty=True,
         ),
     ),
     _listed(
@@ -540,4 +547,4 @@ _DECLARED: tuple[_Declared, ...] = (
 CREATE = FlagTable(flag for create, _ in _DECLARED for flag in create)
 UPDATE = FlagTable(flag for _, update in _DECLARED for flag in update)
 LISTED = tuple(name for name in CREATE if f"{name}-rm" in UPDATE)
-"""Flags of ``create`` that become ``-add`` and ``-rm`` in ``update``."""
+"""Names of the ``service create`` flags that become a ``--NAME-add`` and ``--NAME-rm`` pair in ``service update``."""

@@ -11,7 +11,7 @@ from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.diagnostic import Diagnostic
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, Path, parent
-from backends.change.spec import Spec, assign, nested, sub
+from backends.change.spec import Spec, assign, ensure_dict, nested
 
 _BIND_RECURSIVE = {
     "enabled": "",
@@ -68,7 +68,9 @@ MOUNT_TYPES = ("volume", "bind", "tmpfs", "npipe", "cluster")
 
 
 def parse_mount(value: str) -> Spec:
-    """Parses a mount, leaving relative sources unresolved. Raises ``BadValue``."""
+    """Parses a ``--mount`` value into the API's mount object, leaving a relative source unresolved. Raises
+    ``BadValue``.
+    """
     mount: Spec = {"Type": "volume"}
     if not value.strip():
         raise BadValue("value is empty")
@@ -93,9 +95,9 @@ def _read(mount: Spec, field: str) -> None:
         text = "true"
     if key.startswith("volume-"):
         # Even an empty option creates its object.
-        options = sub(mount, "VolumeOptions")
+        options = ensure_dict(mount, "VolumeOptions")
         if key == "volume-opt":
-            sub(options, "DriverConfig")
+            ensure_dict(options, "DriverConfig")
         elif key == "volume-driver" and not text:
             return
     if key in _VALUES:
@@ -107,13 +109,13 @@ def _read(mount: Spec, field: str) -> None:
     elif key in _MAPS:
         name, _, value = text.partition("=")
         if name:
-            sub(parent(mount, _MAPS[key]), _MAPS[key][-1])[name] = value
+            ensure_dict(parent(mount, _MAPS[key]), _MAPS[key][-1])[name] = value
     elif key != "bind-recursive":
         raise BadValue(f"unknown option '{key}' in '{field}'")
     elif text not in _BIND_RECURSIVE:
         raise BadValue(f'invalid value for {key}: {text} (must be "enabled", "disabled", "writable", or "readonly")')
     elif _BIND_RECURSIVE[text]:
-        sub(mount, "BindOptions")[_BIND_RECURSIVE[text]] = True
+        ensure_dict(mount, "BindOptions")[_BIND_RECURSIVE[text]] = True
 
 
 def _check(mount: Spec) -> None:
@@ -136,7 +138,9 @@ def _check(mount: Spec) -> None:
 
 
 def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnostic]:
-    """Yields errors for a type or option that the engine is too old for; it would drop most of them silently."""
+    """Yields errors for mount types and options that the engine is too old to support. The engine would silently ignore
+    most of them.
+    """
     kind = str(mount.get("Type", ""))
     yield from check_api_version(f"type={kind}", _TYPES_SINCE.get(kind, ""), api_version, flag, "choose another type")
     for option, path, since in _OPTIONS_SINCE:
@@ -145,7 +149,7 @@ def check_versions(mount: Spec, api_version: str, flag: str) -> Iterator[Diagnos
 
 
 def show_mount(mount: Any) -> str:
-    """Formats a mount in the CLI's long form, as far as that can express it."""
+    """Formats a mount in the CLI's long form, omitting settings that this form cannot express."""
     fields = []
     for key, (path, _, show) in _VALUES.items():
         value = nested({"Type": "volume", **mount}, *path)
@@ -164,20 +168,21 @@ MOUNT = ValueType("mount", parse_mount, show_mount, "such as type=volume,source=
 
 
 class MountPart:
-    """``--mount``."""
+    """Handles ``--mount``, ``--mount-add`` and ``--mount-rm``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         assign(build.container, "Mounts", _absolute(flag_values["mount"], build))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Replaces by target, removes, and sorts by source like the CLI.
+        """Applies ``--mount-add`` (replacing a mount with the same target) and ``--mount-rm``, then sorts by source
+        like the docker CLI.
 
         If nothing is added or removed, the order is kept, because reordering restarts every task.
         """
         added = _absolute(flag_values.get("mount-add", ()), build)
         targets = [mount["Target"] for mount in added]
         if len(set(targets)) < len(targets):
-            raise refuse("duplicate mount target", "mount-add", "each target once")
+            raise refuse("duplicate mount target", "mount-add", "use each target once")
         before = build.container.get("Mounts") or []
         removed = flag_values.get("mount-rm", ())
         after = [*added, *(mount for mount in before if mount.get("Target") not in targets)]

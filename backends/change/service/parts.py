@@ -1,4 +1,4 @@
-"""The parts of a service spec, each set by one or a few flags: the protocol and the generic implementations."""
+"""The ``SpecPart`` protocol and its generic implementations. Each maps one or a few flags to part of a service spec."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from typing import Any, Protocol
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.value_types import cut
-from backends.change.spec import Spec, assign, nested, sub
+from backends.change.spec import Spec, assign, ensure_dict, nested
 
 #: Parsed values of the flags that were given, by flag name.
 FlagValues = Mapping[str, Sequence[Any]]
-#: Flags of ``service create`` with their texts.
+#: Command-line values of ``service create`` flags, by flag name.
 FlagTexts = Mapping[str, Sequence[str]]
 Path = tuple[str, ...]
 #: Paths of a service's spec.
@@ -23,9 +23,9 @@ RESOURCES: Path = ("TaskTemplate", "Resources")
 
 
 def parent(spec: Spec, path: Path) -> Spec:
-    """Returns the object that holds a path's last key, creating it if necessary."""
+    """Returns the nested dict at ``path[:-1]`` in ``spec``, creating missing levels."""
     for key in path[:-1]:
-        spec = sub(spec, key)
+        spec = ensure_dict(spec, key)
     return spec
 
 
@@ -39,47 +39,51 @@ class Build:
     warnings: list[str] = field(default_factory=list)
     """Warnings about flags that have no effect, which the CLI ignores silently."""
     networks: list[Spec] = field(default_factory=list)
-    """Attachments to add, with names as targets, in the order typed."""
+    """Network attachments to add, in the order typed. Their targets are still names rather than IDs."""
     networks_removed: list[str] = field(default_factory=list)
     references: dict[str, list[Spec]] = field(default_factory=lambda: {"secret": [], "config": []})
     """Secrets and configs to add, without IDs."""
 
     @property
     def task(self) -> Spec:
-        """``TaskTemplate``."""
-        return sub(self.spec, "TaskTemplate")
+        """The spec's ``TaskTemplate``, created if missing."""
+        return ensure_dict(self.spec, "TaskTemplate")
 
     @property
     def container(self) -> Spec:
-        """``TaskTemplate.ContainerSpec``."""
-        return sub(self.task, "ContainerSpec")
+        """The spec's ``TaskTemplate.ContainerSpec``, created if missing."""
+        return ensure_dict(self.task, "ContainerSpec")
 
     def parent(self, path: Path) -> Spec:
-        """Returns the object that holds a path's last key, creating it if necessary."""
+        """Returns the nested dict at ``path[:-1]`` in the spec, creating missing levels."""
         return parent(self.spec, path)
 
 
 class SpecPart(Protocol):
-    """Writes some flags of ``service create`` and ``update`` into the spec, and reads them back."""
+    """Converts between a group of related ``service create`` or ``update`` flags and their fields in a service spec."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        """Writes to a new spec.
+        """Sets the fields of a new service spec from ``service create`` flags.
 
-        ``flag_values`` holds only this part's flags, at least one. May raise ``BadCommand``.
+        ``flag_values`` contains only the flags that this object handles and is never empty. May raise ``BadCommand``.
         """
         ...
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Edits an existing spec, changing only what was given. May raise ``BadCommand``."""
+        """Applies ``service update`` flags to an existing spec, leaving other fields unchanged. May raise
+        ``BadCommand``.
+        """
         ...
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the ``service create`` flags that reproduce this part. ``networks`` maps IDs to network names."""
+        """Returns the ``service create`` flags that reproduce the spec fields this object handles. ``networks`` maps
+        IDs to network names.
+        """
         ...
 
 
 def last(flag_values: FlagValues, flag: str, default: Any = None) -> Any:
-    """Returns the value of a single-valued flag."""
+    """Returns the last value given for a flag, or ``default`` if the flag is absent."""
     return flag_values[flag][-1] if flag in flag_values else default
 
 
@@ -95,15 +99,15 @@ def same_members(left: Sequence[Any], right: Sequence[Any]) -> bool:
 
 @dataclass(frozen=True)
 class Scalar:
-    """A flag that writes a single value."""
+    """Handles a flag that sets a single field of a service spec."""
 
     flag: str
     path: Path
     show: Callable[[Any], str] = str
-    kept: bool = False
-    """Whether an empty value is sent too (a Go pointer field)."""
+    send_empty: bool = False
+    """Whether an empty value is sent instead of omitted, as for a pointer field in Go."""
     lowered: bool = False
-    """Whether ``create`` writes it in lower case (``update`` does not)."""
+    """Whether ``create`` converts the value to lower case (``update`` does not)."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         value = flag_values[self.flag][-1]
@@ -113,33 +117,35 @@ class Scalar:
         self._put(build, flag_values[self.flag][-1])
 
     def _put(self, build: Build, value: Any) -> None:
-        if self.kept:
+        if self.send_empty:
             build.parent(self.path)[self.path[-1]] = value
         else:
             assign(build.parent(self.path), self.path[-1], value)
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         value = nested(spec, *self.path)
-        return {} if value is None or not (self.kept or value) else {self.flag: (self.show(value),)}
+        return {} if value is None or not (self.send_empty or value) else {self.flag: (self.show(value),)}
 
 
 class Resource(Scalar):
-    """A limit or reservation; setting either creates both objects."""
+    """A resource limit or reservation. Setting one always creates both the ``Limits`` and ``Reservations`` objects."""
 
     def _put(self, build: Build, value: Any) -> None:
         for key in ("Limits", "Reservations"):
-            sub(sub(build.task, "Resources"), key)
+            ensure_dict(ensure_dict(build.task, "Resources"), key)
         super()._put(build, value)
 
 
 @dataclass(frozen=True, eq=False)
 class Policy:
-    """An object shared by several flags; setting any of them writes the whole object with its defaults."""
+    """Handles the flags that fill one object of a service spec, such as ``RestartPolicy``. Setting any flag writes the
+    whole object, with defaults for the other fields.
+    """
 
     path: Path
     defaults: Mapping[str, Any]
     fields: Mapping[str, tuple[str, Callable[[Any], str]]]
-    """(key, formatter) by flag."""
+    """Maps each flag to (spec key, formatter)."""
     kept: tuple[str, ...] = ()
     """Keys that are sent even when zero."""
 
@@ -157,8 +163,9 @@ class Policy:
     update = create
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the fields that differ from the defaults, or the first field if none does, so that the object is
-        created.
+        """Returns flags for the fields that differ from the defaults.
+
+        If none differs, returns the first field's flag, so that the object is still created.
         """
         policy = nested(spec, *self.path)
         if not isinstance(policy, dict):
@@ -177,12 +184,17 @@ class Policy:
 
 @dataclass(frozen=True)
 class TextList:
-    """A list of strings. Like the CLI, ``update`` sorts a list that it changes; an unchanged list keeps its order."""
+    """Handles a repeatable flag that fills a list of strings in a service spec, such as ``--constraint``.
+
+    Like the docker CLI, ``update`` sorts a list that it changes; an unchanged list keeps its order.
+    """
 
     flag: str
     path: Path
     siblings: tuple[str, ...] = ()
-    """Lists in the same object (``DNSConfig``) that ``update`` also sorts and deduplicates."""
+    """Keys of other lists in the same spec object, such as ``DNSConfig``, that are also sorted and deduplicated when an
+    update changes this list.
+    """
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         build.parent(self.path)[self.path[-1]] = list(flag_values[self.flag])
@@ -214,24 +226,26 @@ def _sorted(key: str, values: Iterable[str]) -> list[str]:
 
 @dataclass(frozen=True)
 class TextMap:
-    """A string map given as ``NAME=VALUE``; the last value for a name wins."""
+    """Handles a repeatable ``NAME=VALUE`` flag that fills a map in a service spec, such as ``--label``. The last value
+    for a name wins.
+    """
 
     flag: str
     path: Path
-    kept: bool = False
-    """Whether an empty map is sent (service labels)."""
+    send_empty: bool = False
+    """Whether an empty map is sent instead of omitted, as for service labels."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         build.parent(self.path)[self.path[-1]] = dict(map(cut, flag_values[self.flag]))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes, then adds."""
+        """Applies the ``-rm`` flag, then the ``-add`` flag."""
         parent, key = build.parent(self.path), self.path[-1]
         values = dict(parent.get(key) or {})
         for text in flag_values.get(f"{self.flag}-rm", ()):
             values.pop(cut(text)[0] if self.flag == "sysctl" else text, None)
         values.update(map(cut, flag_values.get(f"{self.flag}-add", ())))
-        if not self.kept:
+        if not self.send_empty:
             assign(parent, key, values)
         elif values or parent.get(key) is not None:
             parent[key] = values

@@ -20,7 +20,7 @@ from backends.change.plan_summary import Effect, PlanSummary, Undo
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.service.changes import changed_values, changes, path_label, reordered_values, strongest_effect
-from backends.change.service.check import subject
+from backends.change.service.check import checked_service
 from backends.change.service.compile import new_spec
 from backends.change.service.edit import as_create, network_names, update_of
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
@@ -33,26 +33,26 @@ from backends.state.wording import image_change, listing, plural, short_image
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``service create``."""
+    """Describes what ``service create`` will do, for the user to confirm."""
     name = request.options.text("name")
-    title = f"Create service {name}" if name else f"Create a service of {request.image}"
+    title = f"Create service {name}" if name else f"Create a service from {request.image}"
     try:
         build = new_spec(request, CommandEnvironment(environ={}, read_file=lambda _: b""))
     except BadCommand:
         return PlanSummary(title, ())
     build.task["Networks"] = build.networks
-    service = subject(build.spec).service
+    service = checked_service(build.spec).service
     return PlanSummary(title, tuple(_describe_start(service, snapshot)), facts=_eligible_nodes(service, snapshot))
 
 
 def _describe_start(service: Service, snapshot: Snapshot) -> Iterator[str]:
-    """Describes which tasks start, on which networks, and next to which services."""
+    """Describes which tasks start, the networks they join, and the other services on those networks."""
     image = short_image(service.image)
     named = f" as {service.name}" if service.name else ""
     if service.mode is Mode.REPLICATED:
         yield f"Starts {plural(service.replicas or 0, 'task')} of {image}{named}."
     elif service.mode is Mode.GLOBAL:
-        yield f"Starts one task of {image}{named} on each node that may run it."
+        yield f"Starts one task of {image}{named} on each eligible node."
     else:
         count = "one task on each node" if service.mode is Mode.GLOBAL_JOB else plural(service.replicas or 1, "task")
         yield f"Starts a job of {image}{named}: {count}, run to completion."
@@ -63,7 +63,7 @@ def _describe_start(service: Service, snapshot: Snapshot) -> Iterator[str]:
             continue
         others = [s.name for s in index.services_on(network)]
         address = f" ({listing(network.subnets)})" if network.subnets else ""
-        peers_note = f"where it reaches {listing(others)}" if others else "where no other service is yet"
+        peers_note = f"where it reaches {listing(others)}" if others else "which has no other services yet"
         yield f"Joins network {network.name}{address}, {peers_note}."
     for port in service.ports:
         number = f"port {port.published}" if port.published else "a port chosen by the swarm"
@@ -75,11 +75,11 @@ def _eligible_nodes(service: Service, snapshot: Snapshot) -> tuple[tuple[str, st
     if not snapshot.nodes:
         return ()
     names = [node.name for node in placement(service, snapshot).fitting]
-    return (("room", f"{len(names)} of {plural(len(snapshot.nodes), 'node')}: {listing(names, 6)}"),) if names else ()
+    return (("nodes", f"{len(names)} of {len(snapshot.nodes)} eligible: {listing(names, 6)}"),) if names else ()
 
 
 def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``service update``."""
+    """Describes what ``service update`` will do, for the user to confirm."""
     if request.options.flag("rollback"):
         return rollback(request, snapshot, compiled)
     service = find_service(snapshot, request.name)
@@ -96,7 +96,7 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
     lines = lines or [f"Changes {request.name} without restarting it."]
     if (count := replicas(target.after)) is not None and count != replicas(target.before):
         lines.append(_scaled(request.name, replicas(target.before), count, rolls_out))
-    facts = _failure_facts(subject(as_object(target.after)).service.update_config) if rolls_out else ()
+    facts = _failure_facts(checked_service(as_object(target.after)).service.update_config) if rolls_out else ()
     values = changed_values(field_changes, network_names(snapshot))
     values += reordered_values(as_object(target.before), as_object(target.after))
     return PlanSummary(title, tuple(lines), facts=facts, values=values)
@@ -124,9 +124,9 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
         verb = "Stops" if any(effect.certain and effect.note for effect in leaving) else "May stop"
         lines.append(f"{verb} {'up to ' * (stopped > 1)}{plural(stopped, 'task')} of {name} without a replacement.")
     for stall in (e for e in compiled.effects if e.action is Action.STALL and e.name == service.name):
-        lines.append(f"Begins an update of {name} that {'cannot' if stall.certain else 'may not'} finish.")
+        lines.append(f"Starts an update of {name} that {'cannot' if stall.certain else 'may not'} finish.")
     if service.mode is Mode.GLOBAL and (rest := Counter({a: counts[a] for a in (Action.STOP, Action.START)})).total():
-        lines.append(f"{name} runs on other nodes: {task_summary(rest)}.")
+        lines.append(f"{name} runs on a different set of nodes: {task_summary(rest)}.")
     if not lines and not counts[Action.STOP] and may_stop(compiled.effects, service.name):
         lines.append(f"Tasks of {name} may restart.")
     return lines
@@ -137,20 +137,23 @@ def _rolls_back(compiled: Compiled) -> bool:
 
 
 def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
-    """Returns the snapshot without the removed ports; a service with no ingress ports left leaves the routing mesh."""
+    """Returns the snapshot as it would be after the update's ``--publish-rm``; other flags are ignored.
+
+    A service that has no ingress ports left is detached from the ingress network.
+    """
     service, removed = find_service(snapshot, request.name), set(request.options.values("publish-rm"))
     if service is None or not removed:
         return snapshot
     ports = tuple(port for port in service.ports if f"{port.target}/{port.protocol}" not in removed)
     mesh = {network.id for network in snapshot.networks.values() if network.ingress}
     in_mesh = any(port.mode == "ingress" for port in ports)
-    addresses = tuple(one for one in service.virtual_ips if in_mesh or one.network_id not in mesh)
+    addresses = tuple(vip for vip in service.virtual_ips if in_mesh or vip.network_id not in mesh)
     services = {**snapshot.services, service.id: changed(service, ports=ports, virtual_ips=addresses)}
     return replace(snapshot, services=MappingProxyType(services))
 
 
 def task_count(service: Service, snapshot: Snapshot) -> int:
-    """The number of tasks of a service that should run."""
+    """Returns the number of a service's active tasks, or its desired count if it has none."""
     tasks = [t for t in relations(snapshot).tasks_of(service.id) if not t.is_over and t.desired_state == "running"]
     return len(tasks) or service.running or service.desired
 
@@ -162,8 +165,12 @@ def _restart_line(config: RolloutConfig | None, name: str, count: int, total: in
     )
     tasks = f"{tasks} of {name}"
     at_once = config.parallelism if config is not None else 1
-    how = "all at once" if at_once == 0 else "one after the other" if at_once == 1 else f"{at_once} at a time"
-    first = "starting the new one first" if config is not None and config.order == "start-first" else "stopping first"
+    how = "all at once" if at_once == 0 else "one at a time" if at_once == 1 else f"{at_once} at a time"
+    first = (
+        "starting the new one first"
+        if config is not None and config.order == "start-first"
+        else "stopping the old one first"
+    )
     return f"Restarts {tasks}, {how}, {first}." if count > 1 else f"Restarts {tasks}, {first}."
 
 
@@ -183,7 +190,7 @@ _NOT_LISTED = frozenset({"image", "replicas", "force", "detach", "quiet", "with-
 
 
 def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> PlanSummary:
-    """Builds the plan from the flags alone, before the service's spec is read."""
+    """Describes a ``service update`` from its flags alone, for use before the service's spec is fetched."""
     options, name = request.options, request.name
     details: list[str] = []
     entrypoint = options.text("entrypoint") or " ".join(service.command if service is not None else ())
@@ -220,18 +227,18 @@ def _replicas(options: OptionSet) -> int | None:
 
 
 def _failure_facts(config: RolloutConfig | None) -> tuple[tuple[str, str], ...]:
-    """Describes what happens if new tasks fail."""
+    """Returns the plan's "on failure" row, which says what Swarm does if new tasks fail."""
     action = config.failure_action if config is not None else "pause"
     descriptions = {
         "pause": "the update pauses at the first failed task; a rollback undoes it",
-        "rollback": "the swarm rolls back by itself",
+        "rollback": "the swarm rolls back automatically",
         "continue": "the update continues",
     }
     return (("on failure", descriptions.get(action, action)),)
 
 
 def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``service scale``."""
+    """Describes what ``service scale`` will do, for the user to confirm."""
     lines: list[str] = []
     facts: list[tuple[str, str]] = []
     for name, count in request.replicas:
@@ -247,21 +254,21 @@ def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None =
 
 def _scaled(name: str, previous: int | None, count: int, restarting: bool) -> str:
     if previous is None:
-        return f"{name} gets {plural(count, 'task')}."
+        return f"{name} is scaled to {plural(count, 'task')}."
     if count > previous:
         rest = "" if restarting else "; nothing restarts"
         return f"Starts {plural(count - previous, 'more task')} of {name}, {previous} → {count}{rest}."
     if count == previous:
-        return f"{name} has {plural(previous, 'replica')} already{'' if restarting else '; nothing changes'}."
+        return f"{name} already has {plural(previous, 'replica')}{'' if restarting else '; nothing changes'}."
     if count == 0:
-        return f"Stops {'the only task' if previous == 1 else f'all {previous} tasks'} of {name}: it stops answering."
+        return f"Stops {'the only task' if previous == 1 else f'all {previous} tasks'} of {name}: it stops responding."
     return f"Stops {previous - count} of {plural(previous, 'task')} of {name}, {previous} → {count}."
 
 
 def rollback(
     request: ServiceUpdate | ServiceRollback, snapshot: Snapshot, compiled: Compiled | None = None
 ) -> PlanSummary:
-    """``service rollback``, and ``update --rollback``."""
+    """Describes what ``service rollback`` or ``service update --rollback`` will do, for the user to confirm."""
     name = request.name
     service = find_service(snapshot, name)
     image = ""
@@ -275,29 +282,29 @@ def rollback(
         counts = task_counts(compiled.effects)
         if service is not None and service.mode is Mode.REPLICATED and (counts[Action.STOP] or counts[Action.START]):
             scaled = Counter({action: counts[action] for action in (Action.STOP, Action.START)})
-            lines.append(f"To reach the replicas of that spec, {task_summary(scaled)}.")
+            lines.append(f"To reach that spec's replica count, {task_summary(scaled)}.")
         if changed_labels := [
             path_label(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields
         ]:
             facts.append(("changes", listing(changed_labels, 8)))
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.is_rolled_back
-    notes = (f"{name} is already rolled back: this applies the undone change again.",) if rolled else ()
+    notes = (f"{name} is already rolled back: this reapplies the reverted change.",) if rolled else ()
     return PlanSummary(f"Roll back {name}", tuple(lines), cautions=notes, facts=tuple(facts))
 
 
 def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``service rm``."""
+    """Describes what ``service rm`` will do, for the user to confirm."""
     services = [s for s in (find_service(snapshot, name) for name in request.names) if s is not None]
     names = listing([service.name for service in services] or list(request.names))
     tasks = sum(task_count(service, snapshot) for service in services)
-    lines = [f"Removes {names} and stops {plural(tasks, 'task')}, for good.{_freed(services)}"]
+    lines = [f"Permanently removes {names} and stops {plural(tasks, 'task')}.{_freed(services)}"]
     facts = []
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     if volumes:
-        facts.append(("stays", f"volume {listing(volumes)}, on its nodes"))
+        facts.append(("keeps", f"volume {listing(volumes)}, on its nodes"))
     notes = [
-        f"{service.name} belongs to stack {service.stack}: the next deploy creates it again."
+        f"{service.name} belongs to stack {service.stack}: the next deploy recreates it."
         for service in services
         if service.stack
     ]
@@ -310,24 +317,26 @@ def _freed(services: Sequence[Service]) -> str:
 
 
 def undo_create(request: ServiceCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Removes the service, if it was given a name."""
+    """Returns the ``service rm`` that undoes a create; only a note if the service has no ``--name``."""
     name = request.options.text("name")
     return Undo(ServiceRemove(names=(name,))) if name else Undo(note="docker service rm, by its ID")
 
 
 def undo_scale(request: ServiceScale, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Scales back."""
+    """Returns the ``service scale`` that restores the previous replica counts."""
     counts = tuple((t.name, count) for t in compiled.changed if (count := replicas(t.before)) is not None)
     return Undo(ServiceScale(replicas=counts)) if counts else Undo()
 
 
 def undo_rollback(request: ServiceUpdate | ServiceRollback, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Rolls back again: the engine swaps the current and previous specs."""
+    """Returns the command that undoes a rollback: another rollback, since each swaps the current and previous specs."""
     return Undo(ServiceRollback(name=request.name), "undoes the rollback")
 
 
 def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Restores the previous values with an update, or rolls back if no flag can express them."""
+    """Returns the ``service update`` that restores the previous values, or a ``service rollback`` if flags cannot
+    express them.
+    """
     if request.options.flag("rollback"):
         return undo_rollback(request, compiled, snapshot)
     target = next(iter(compiled.changed), None)

@@ -14,14 +14,14 @@ from backends.change.cli.flag_error import BadValue, part_of_value
 from backends.change.cli.numbers import parse_uint
 from backends.change.cli.value_types import ValueType, read_record
 from backends.change.service.parts import Build, FlagTexts, FlagValues, same_members
-from backends.change.spec import Spec, assign, nested, sub
+from backends.change.spec import Spec, assign, ensure_dict, nested
 
 _LONG = re.compile(r"[0-9A-Za-z_]+=[0-9A-Za-z_]+(,[0-9A-Za-z_]+=[0-9A-Za-z_]+)*")
 _PROTOCOLS = ("tcp", "udp", "sctp")
 
 
 def parse_ports(value: str) -> list[Spec]:
-    """Port configs of one ``--publish``; a range gives several. Raises ``BadValue``."""
+    """Parses one ``--publish`` value into port configs; a range produces several. Raises ``BadValue``."""
     return [_long(value)] if _LONG.search(value) else _short(value)
 
 
@@ -74,8 +74,10 @@ def _short(value: str) -> list[Spec]:
 
 
 def short_port(value: str) -> tuple[str, str, tuple[int, int], tuple[int, int] | None]:
-    """Reads ``[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`` as (address, protocol, first and last target port, first and
-    last published port). Raises ``BadValue``."""
+    """Parses ``[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`` into (address, protocol, target range, published range).
+
+    Each range is a (first, last) pair. Raises ``BadValue``.
+    """
     parts = value.split(":")
     target = parts[-1]
     published = parts[-2] if len(parts) > 1 else ""
@@ -105,7 +107,7 @@ def _protocol(target: str) -> tuple[str, str]:
 
 
 def _address(text: str) -> str:
-    """The address without brackets."""
+    """Validates an IP address and returns it without IPv6 brackets. Raises ``BadValue``."""
     plain = text[1:-1] if text.startswith("[") and text.endswith("]") else text
     try:
         if text:
@@ -144,14 +146,16 @@ PORT = ValueType(
 
 
 class PortPart:
-    """``--publish``."""
+    """Handles ``--publish``, ``--publish-add`` and ``--publish-rm``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
-        sub(build.spec, "EndpointSpec")["Ports"] = [dict(port) for ports in flag_values["publish"] for port in ports]
+        ensure_dict(build.spec, "EndpointSpec")["Ports"] = [
+            dict(port) for ports in flag_values["publish"] for port in ports
+        ]
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes by target port, protocol and mode; adds ports that were not published before."""
-        endpoint = sub(build.spec, "EndpointSpec")
+        """Removes ports that match by target port, protocol and mode, and adds ports that are not yet published."""
+        endpoint = ensure_dict(build.spec, "EndpointSpec")
         before = {_port_key(port): port for port in reversed(endpoint.get("Ports") or [])}
         removed = [_removal_key(port) for ports in flag_values.get("publish-rm", ()) for port in ports]
         after = [port for port in before.values() if _removal_key(port) not in removed]

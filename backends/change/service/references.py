@@ -25,9 +25,10 @@ _ADDRESSES = {"ip": "IPv4Address", "ip6": "IPv6Address", "mac-address": "MacAddr
 
 
 def parse_attachment(value: str, for_container: bool = False) -> Spec:
-    """Parses a network attachment, keeping the target name as typed. Raises ``BadValue``.
+    """Parses a ``--network`` value into a network attachment, without resolving the network's name. Raises
+    ``BadValue``.
 
-    Container-only addresses are included only with ``for_container``.
+    Options that services do not support, such as ``ip``, are kept only with ``for_container``.
     """
     if not _LONG.search(value):
         return {"Target": value}
@@ -72,7 +73,7 @@ def _priority(text: str) -> int:
 
 
 def show_attachment(attachment: Any) -> str:
-    """Formats an attachment as a name, or in long form if it has options."""
+    """Formats a network attachment as a ``--network`` value: the name, or the long form if it has options."""
     fields = [f"alias={alias}" for alias in attachment.get("Aliases") or ()]
     fields += [f"driver-opt={k}={v}" for k, v in (attachment.get("DriverOpts") or {}).items()]
     fields += [f"{key}={attachment[name]}" for key, name in _ADDRESSES.items() if attachment.get(name)]
@@ -84,7 +85,7 @@ NETWORK = ValueType("network", parse_attachment, show_attachment, "NAME or name=
 
 
 class NetworkPart:
-    """``--network``."""
+    """Handles ``--network``, ``--network-add`` and ``--network-rm``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         build.networks += map(dict, flag_values["network"])
@@ -94,7 +95,7 @@ class NetworkPart:
         build.networks += map(dict, flag_values.get("network-add", ()))
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Returns the networks by name; old specs store them outside the task template."""
+        """Returns the ``--network`` values by name. Legacy specs store networks outside the task template."""
         attachments = nested(spec, "TaskTemplate", "Networks") or spec.get("Networks") or ()
         return {
             "network": [show_attachment({**n, "Target": networks.get(n["Target"], n["Target"])}) for n in attachments]
@@ -106,13 +107,13 @@ NETWORKS = NetworkPart()
 
 @dataclass(frozen=True)
 class ReferencePart:
-    """``--secret`` or ``--config``."""
+    """Handles ``--secret`` or ``--config``, depending on ``flag``."""
 
     flag: str
 
     @property
     def name(self) -> str:
-        """The key of the name in a reference: ``SecretName``."""
+        """The spec key for the name of a referenced object: ``SecretName`` or ``ConfigName``."""
         return f"{self.flag.capitalize()}Name"
 
     @property
@@ -120,7 +121,9 @@ class ReferencePart:
         return f"{self.flag.capitalize()}s"
 
     def parse(self, value: str) -> Spec:
-        """A reference without its ID. Raises ``BadValue``."""
+        """Parses a ``--secret`` or ``--config`` value into the API's reference object, without the ID. Raises
+        ``BadValue``.
+        """
         file: Spec = {"Name": "", "UID": "0", "GID": "0", "Mode": 0o444}
         fields = read_record(value)
         if len(fields) == 1 and "=" not in fields[0]:
@@ -152,7 +155,7 @@ class ReferencePart:
             raise BadValue(f"invalid field in {self.flag} request: {key}")
 
     def show(self, reference: Any) -> str:
-        """A reference in its shortest form."""
+        """Formats a secret or config reference as the shortest equivalent value for ``--secret`` or ``--config``."""
         name = str(reference.get(self.name, ""))
         file = reference.get("File") or {}
         fields = [f"source={name}"]
@@ -167,7 +170,7 @@ class ReferencePart:
         self._add(build, flag_values[self.flag])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes by name, then adds. Keeps a config that a credential spec needs."""
+        """Removes secrets or configs by name, then adds the new ones. Keeps a config that a credential spec needs."""
         removed = flag_values.get(f"{self.flag}-rm", ())
         before = build.container.get(self._field) or ()
         kept = [ref for ref in before if ref.get(self.name) not in removed or ref.get("Runtime") is not None]
@@ -187,7 +190,7 @@ class ReferencePart:
         pending[at:at] = [{**reference, "File": dict(reference["File"])} for reference in references]
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
-        """Omits the credential spec's config, which ``--credential-spec`` adds itself."""
+        """Returns the flag's values, omitting the credential spec's config, which ``--credential-spec`` adds itself."""
         references = nested(spec, *CONTAINER, self._field) or ()
         return {self.flag: [self.show(reference) for reference in references if reference.get("File") is not None]}
 

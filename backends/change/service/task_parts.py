@@ -1,4 +1,4 @@
-"""The parts of a service spec that set the mode, task count, placement and logging."""
+"""Converts between ``docker service`` flags and the spec fields for mode, replicas, placement and logging."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from backends.change.cli.flag_error import BadCommand, BadValue, refuse
 from backends.change.cli.numbers import parse_int
 from backends.change.service.parts import Build, FlagTexts, FlagValues, last, same_members
-from backends.change.spec import Spec, assign, nested, sub
+from backends.change.spec import Spec, assign, ensure_dict, nested
 
 #: Names of modes in a spec, by the value of ``--mode``.
 _MODES = {
@@ -25,7 +25,7 @@ _NEEDED_MODES = {
 
 
 class ModePart:
-    """``--mode`` with the flags that only some modes take."""
+    """Handles ``--mode``, ``--replicas``, ``--replicas-max-per-node`` and ``--max-concurrent``."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         mode = last(flag_values, "mode", "replicated")
@@ -37,13 +37,13 @@ class ModePart:
         for flag, modes in _NEEDED_MODES.items():
             if mode not in modes and flag in flag_values and (max_per_node or flag != "replicas-max-per-node"):
                 message = f"{flag} can only be used with {' or '.join(modes)} mode"
-                raise refuse(message, flag, f"leave it out, or use --mode {modes[0]}")
+                raise refuse(message, flag, f"omit it, or use --mode {modes[0]}")
         if mode == "replicated-job":
             counts = {"MaxConcurrent": replicas if concurrent is None else concurrent, "TotalCompletions": replicas}
         else:
             counts = {"Replicas": replicas}
         build.spec["Mode"] = {_MODES[mode]: {key: count for key, count in counts.items() if count is not None}}
-        assign(sub(build.task, "Placement"), "MaxReplicas", max_per_node)
+        assign(ensure_dict(build.task, "Placement"), "MaxReplicas", max_per_node)
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
         """Changes the replica counts; the mode itself cannot change."""
@@ -51,10 +51,10 @@ class ModePart:
             mode = nested(build.spec, "Mode", "Replicated")
             if mode is None:
                 message = "replicas can only be used with replicated mode"
-                raise refuse(message, "replicas", "leave it out: a service keeps its mode")
+                raise refuse(message, "replicas", "omit it: a service's mode cannot be changed")
             mode["Replicas"] = flag_values["replicas"][-1]
         if "replicas-max-per-node" in flag_values:
-            assign(sub(build.task, "Placement"), "MaxReplicas", flag_values["replicas-max-per-node"][-1])
+            assign(ensure_dict(build.task, "Placement"), "MaxReplicas", flag_values["replicas-max-per-node"][-1])
         if "max-concurrent" in flag_values:
             build.warnings.append("--max-concurrent has no effect: docker service update ignores it.")
 
@@ -75,7 +75,7 @@ MODE = ModePart()
 
 
 class LogPart:
-    """``--log-driver`` and ``--log-opt``; the latter has no effect without the former."""
+    """Handles ``--log-driver`` and ``--log-opt``; the latter has no effect without the former."""
 
     def create(self, build: Build, flag_values: FlagValues) -> None:
         name = last(flag_values, "log-driver")
@@ -104,7 +104,7 @@ LOG = LogPart()
 
 
 class PreferencePart:
-    """``--placement-pref``: an ordered list."""
+    """Handles ``--placement-pref``, whose values keep their order."""
 
     _path = ("TaskTemplate", "Placement", "Preferences")
 
@@ -112,7 +112,7 @@ class PreferencePart:
         build.parent(self._path)["Preferences"] = _spread(flag_values["placement-pref"])
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Removes, then appends."""
+        """Applies ``--placement-pref-rm``, then appends the ``--placement-pref-add`` values."""
         placement = build.parent(self._path)
         removed = flag_values.get("placement-pref-rm", ())
         kept = [p for p in placement.get("Preferences") or () if nested(p, "Spread", "SpreadDescriptor") not in removed]
@@ -131,7 +131,7 @@ PREFERENCES = PreferencePart()
 
 
 class GenericResourcePart:
-    """``--generic-resource``: reserved resources that a node declares itself, such as GPUs."""
+    """Handles ``--generic-resource``, which reserves resources that nodes advertise, such as GPUs."""
 
     _path = ("TaskTemplate", "Resources", "Reservations", "GenericResources")
 
@@ -139,7 +139,7 @@ class GenericResourcePart:
         assign(build.parent(self._path), "GenericResources", _resources(flag_values["generic-resource"]))
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
-        """Adds, then removes."""
+        """Applies ``--generic-resource-add``, then ``--generic-resource-rm``."""
         reservations = build.parent(self._path)
         before = reservations.get("GenericResources") or []
         added, removed = flag_values.get("generic-resource-add", ()), flag_values.get("generic-resource-rm", ())
@@ -148,7 +148,7 @@ class GenericResourcePart:
             # The CLI also fails on a kind that it has just removed.
             if kind not in present or removed.count(kind) > 1:
                 message = f"could not find generic-resource `{kind}` to remove it"
-                raise refuse(message, "generic-resource-rm", "one that the service has")
+                raise refuse(message, "generic-resource-rm", "a resource that the service has")
         by_kind = {_kind(resource): resource for resource in [*before, *_resources(added)]}
         after = [resource for kind, resource in by_kind.items() if kind not in removed]
         if not same_members(before, after):
@@ -184,7 +184,7 @@ def _resources(texts: Sequence[str]) -> list[Spec]:
         if kind in by_kind:
             both = f"{kind}=[{nested(by_kind[kind], 'DiscreteResourceSpec', 'Value')} {number}]"
             message = f"{invalid} mixed discrete and named resources in expression '{both}'"
-            raise _bad_resource(message, "each kind once")
+            raise _bad_resource(message, "list each kind once")
         resource: Spec = {}
         assign(resource, "Kind", kind)
         assign(resource, "Value", count)

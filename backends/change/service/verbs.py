@@ -1,4 +1,4 @@
-"""The verbs of ``docker service``."""
+"""Defines the ``docker service`` subcommands: how each is checked, compiled, planned and undone."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Records what ``docker stack`` would send.
+"""Records the API calls that ``docker stack`` would send.
 
-The docker CLI parses the file. Its reads are forwarded to the engine; its writes are recorded and get a simulated
-success response.
+The docker CLI parses the compose file. Its GET requests are forwarded to the engine; all others are recorded and get a
+simulated success response.
 """
 
 from __future__ import annotations
@@ -36,18 +36,20 @@ from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
 from backends.state.wording import listing
 
-#: Order of the writes: pruning frees ports, and services depend on everything else.
+#: Order of the requests: pruning frees ports, and services depend on everything else.
 _ORDER = ("DELETE", "networks", "secrets", "configs", "services")
 #: CLI output lines that are irrelevant here.
 _IGNORED_LINES = ("Since --detach=false was not specified", "In a future release, --detach=false")
 _NO_CLI = (
-    "Stacks need the docker CLI on this machine: it reads the compose file",
+    "Stacks need the docker CLI on this machine to read the compose file",
     "install docker-ce-cli, or docker-cli; the engine is not needed here",
 )
 
 
 class _CliResponder:
-    """Responds to the requests of one docker CLI run."""
+    """Stands in for the engine during one ``docker stack deploy`` run: forwards the CLI's GET requests, and records the
+    others without applying them.
+    """
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
@@ -57,7 +59,7 @@ class _CliResponder:
         """The stack's current services, by ID."""
         self._networks: dict[str, Spec] = {}
         self.kept_networks: dict[str, list[str]] = {}
-        """How existing networks of the stack differ from the file, by name."""
+        """Maps the name of each existing stack network to its differences from the compose file."""
 
     async def __call__(self, call: CliRequest) -> Json:
         path, _, _ = call.path.partition("?")
@@ -65,7 +67,7 @@ class _CliResponder:
         if call.method == "GET":
             response = await self._recorder.fetch(call.path, call.headers)
             if path == "/services":
-                self.services |= {one["ID"]: one for one in response or ()}
+                self.services |= {item["ID"]: item for item in response or ()}
             if path == "/networks" and STACK_LABEL in call.path:
                 # The CLI skips existing networks. Hiding them makes it send the file's definition of each.
                 self._networks |= {network["Name"]: network for network in response or ()}
@@ -75,11 +77,11 @@ class _CliResponder:
                 created = self._created[collection]
                 return [
                     *(response or ()),
-                    *(one for one in created if json.dumps(nested(one, "Spec", "Name")) in name_filter),
+                    *(item for item in created if json.dumps(nested(item, "Spec", "Name")) in name_filter),
                 ]
             return response if response is not None else []
         if collection not in _ORDER:
-            raise ApiError("", status=501, original=f"a plan does not know {call.method} {path}")
+            raise ApiError("", status=501, original=f"a plan does not support {call.method} {path}")
         if path == "/networks/create" and (existing := self._networks.get(nested(call.body, "Name"))):
             self.kept_networks[existing["Name"]] = network_differences(existing, as_object(call.body))
             return {"Id": existing["Id"]}
@@ -104,7 +106,7 @@ def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, .
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker stack deploy``. Skips unchanged services, except jobs, which run again."""
+    """Compiles ``docker stack deploy``. Skips unchanged services, except jobs, which run again."""
     cli, paths = docker_cli(env), compose_paths(request, env)
     if not cli:
         raise refuse(_NO_CLI[0], "", _NO_CLI[1])
@@ -126,7 +128,8 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
     lines = "\n".join(line for line in result.stderr.splitlines() if not line.startswith(_IGNORED_LINES))
     cli_messages = [text for text in dict.fromkeys(" ".join(t.split()) for t in re.split(r"\n\s*\n", lines)) if text]
     if result.code:
-        failure = locate_cli_error(" ".join(cli_messages) or f"docker ended with {result.code}", files)
+        message = " ".join(cli_messages) or f"docker exited with code {result.code}"
+        failure = locate_cli_error(message, files, env.environ)
         raise BadCommand(_redacted(blame_missing_variables(failure, env.environ)))
     recorder.warnings += [redacted_text(line) for line in cli_messages]
     recorder.warnings += [text for file in files for text in variable_warnings(file, env.environ)]
@@ -135,7 +138,7 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
             recorder.ignored.append(f"network {name}")
             recorder.warnings.append(
                 f"The existing network {name} keeps its settings: it has {', '.join(differences)}. To apply the file, "
-                "it must be created anew: give it a new name, or remove the stack and deploy again."
+                "it must be recreated: give it a new name, or remove the stack and deploy again."
             )
     await _record_writes(request, responder, recorder, env, files)
 
@@ -147,24 +150,24 @@ async def _record_writes(
     env: CommandEnvironment,
     files: Sequence[ComposeFile],
 ) -> None:
-    """Records the writes that change something."""
+    """Adds the docker CLI's create, update and delete requests to ``recorder`` in dependency order, skipping updates
+    that change nothing.
+    """
     swarm = await swarm_id(recorder)
     last = load_deploy(env.state, swarm, request.name)
     listed = await recorder.list("/networks")
     networks = await _network_ids(recorder, listed, responder.writes)
 
     # Specs by ID, as they will be when the next write is sent.
-    services = {one["ID"]: as_object(one["Spec"]) for one in await recorder.list("/services")}
+    services = {service["ID"]: as_object(service["Spec"]) for service in await recorder.list("/services")}
     taken = {
         "networks": {network["Name"] for network in listed},
         "services": {spec["Name"] for spec in services.values()},
     }
     written = {call.path.split("/")[2] for call in responder.writes if call.path.startswith("/services/")}
-    not_in_file = sorted(one["Spec"]["Name"] for id, one in responder.services.items() if id not in written)
+    not_in_file = sorted(service["Spec"]["Name"] for id, service in responder.services.items() if id not in written)
     if not_in_file:
-        recorder.warnings.append(
-            f"The file does not have {listing(not_in_file)}: --prune removes what it does not have."
-        )
+        recorder.warnings.append(f"Not in the file: {listing(not_in_file)}. --prune removes such services.")
 
     def write_order(call: CliRequest) -> tuple[int, str]:
         kind = call.path.split("/")[1]
@@ -176,7 +179,7 @@ async def _record_writes(
         collection, _, rest = path.removeprefix("/").partition("/")
         body, kind = as_object(call.body), collection.removesuffix("s")
         if rest == "create" and str(body.get("Name")) in taken.get(collection, ()):
-            message = f"{kind} {body['Name']} is there already, and not of this stack"
+            message = f"{kind} {body['Name']} already exists and is not part of this stack"
             raise refuse(message, "STACK", "another name for the stack")
         if not rest.endswith("/update"):
             makes = placeholder_id(call) if rest == "create" else ""
@@ -200,7 +203,9 @@ async def _record_writes(
             if objection:
                 text = f"service {name.removeprefix(f'{request.name}_')}: {objection}" if kind == "service" else ""
                 changed = "only updates to Labels" in objection
-                text = text or f"{kind} {name}{' is there already with other content' if changed else f': {objection}'}"
+                text = (
+                    text or f"{kind} {name}{' already exists with different content' if changed else f': {objection}'}"
+                )
                 located = locate_cli_error(text, files)
                 instead = located.instead or ("" if kind == "service" else "give it a new name in the file")
                 raise BadCommand(_redacted(replace(located, instead=instead)))
@@ -218,7 +223,8 @@ async def _record_writes(
             recorder.update(kind, existing or {}, after, name, extra_params, call.headers, by_hand)
     if without_credentials:
         recorder.warnings.append(
-            f"The stored registry credentials of {listing(without_credentials)} stay, since nothing else changes: "
+            f"The stored registry credentials of {listing(without_credentials)} are not updated, "
+            "since nothing else changes: "
             "docker service update --with-registry-auth replaces them."
         )
 
@@ -228,7 +234,10 @@ def _is_job(spec: Spec) -> bool:
 
 
 def _has_credentials(call: CliRequest) -> bool:
-    """Checks for actual credentials: with ``--with-registry-auth``, the CLI sends the header even without a login."""
+    """Whether an API request carries non-empty registry credentials.
+
+    With ``--with-registry-auth``, the CLI sends the header even if the user is not logged in.
+    """
     try:
         auth = as_object(json.loads(base64.urlsafe_b64decode(call.headers.get("X-Registry-Auth", ""))))
     except ValueError:
@@ -237,7 +246,7 @@ def _has_credentials(call: CliRequest) -> bool:
 
 
 async def _is_running(recorder: Recorder, id: str) -> bool:
-    """Checks that all of a service's tasks are running and its update is not paused; false if the engine reports no
+    """Whether all of a service's tasks are running and its update is not paused; false if the engine reports no task
     counts.
     """
     for service in await recorder.list(f"/services{query(filters=filters(id=[id]), status='true')}"):
@@ -248,13 +257,16 @@ async def _is_running(recorder: Recorder, id: str) -> bool:
 
 
 async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Sequence[CliRequest]) -> dict[str, str]:
-    """Returns the ID that the engine stores for each network that the services use.
+    """Returns a map from network name to the ID that the engine stores in service specs.
 
-    ``host``, ``bridge`` and ``none`` have swarm IDs that no listing shows, and a file may refer to a network by ID.
+    Networks that are missing from ``listed`` are looked up one by one. That is needed for ``host``, ``bridge`` and
+    ``none``, whose swarm-scoped IDs are never listed, and for networks that a compose file refers to by ID.
     """
     ids = {network["Name"]: network["Id"] for network in listed if network.get("Scope") == "swarm"}
     created = {nested(call.body, "Name") for call in writes if call.path == "/networks/create"}
-    named = {one["Target"] for call in writes for one in nested(call.body, "TaskTemplate", "Networks") or ()}
+    named = {
+        attachment["Target"] for call in writes for attachment in nested(call.body, "TaskTemplate", "Networks") or ()
+    }
     for name in sorted(named - ids.keys() - created):
         with suppress(NotFound):
             ids[name] = (await recorder.peek(f"/networks/{segment(name)}{query(scope='swarm')}"))["Id"]
@@ -262,7 +274,10 @@ async def _network_ids(recorder: Recorder, listed: Sequence[Spec], writes: Seque
 
 
 def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec], files: Sequence[ComposeFile]) -> None:
-    """Rejects a new service whose port is in use; the engine would do so only after other objects had been created."""
+    """Rejects a new service whose published port is in use.
+
+    The engine would reject it too, but only after the stack's other objects had been created.
+    """
     name = str(body["Name"]).removeprefix(f"{request.name}_")
     errors = [
         replace(locate_cli_error(f"service {name}: {conflict.message}", files), instead=conflict.instead)
@@ -278,13 +293,17 @@ def _same_data(before: Spec, body: Spec) -> Spec:
 
 
 def _without_new(after: Spec, networks: dict[str, str]) -> Spec:
-    """Returns the spec without references to objects that do not exist yet, so that the engine can validate the
-    rest.
+    """Returns a service spec without the networks, secrets and configs that do not exist yet, so that the engine can
+    validate the rest.
     """
     task, container = as_object(after.get("TaskTemplate")), as_object(nested(after, "TaskTemplate", "ContainerSpec"))
-    existing = [one for one in task.get("Networks") or () if one["Target"] in networks.values()]
+    existing = [reference for reference in task.get("Networks") or () if reference["Target"] in networks.values()]
     files = {
-        field: [one for one in container.get(field) or () if not str(one.get(f"{field[:-1]}ID")).startswith("new/")]
+        field: [
+            reference
+            for reference in container.get(field) or ()
+            if not str(reference.get(f"{field[:-1]}ID")).startswith("new/")
+        ]
         for field in ("Secrets", "Configs")
     }
     return {**after, "TaskTemplate": {**task, "Networks": existing, "ContainerSpec": {**container, **files}}}
@@ -295,12 +314,14 @@ def _redacted(error: FlagError) -> FlagError:
 
 
 async def swarm_id(lookup: Recorder) -> str:
-    """Returns the swarm's ID, under which its stack deploys are stored."""
+    """Returns the swarm's cluster ID, which identifies the swarm in the saved records of stack deploys."""
     return str(nested(await lookup.get("/info"), "Swarm", "Cluster", "ID") or "")
 
 
 async def remember(request: StackDeploy | StackRemove, engine: Lookup, env: CommandEnvironment) -> None:
-    """Stores the result of a deploy for the next plan, or forgets a removed stack."""
+    """Saves a record of a finished deploy, so that the next deploy can detect manual changes. For ``stack rm``, deletes
+    that record.
+    """
     recorder = Recorder(engine)
     with suppress(BackendError, OSError):  # best effort: it only adds detail to the next plan
         swarm = await swarm_id(recorder)
@@ -309,7 +330,7 @@ async def remember(request: StackDeploy | StackRemove, engine: Lookup, env: Comm
                 save_deploy(env.state, swarm, name, None)
             return
         listed = await recorder.list(f"/services{query(filters=_of_stack(request.name))}")
-        specs = {one["Spec"]["Name"]: one["Spec"] for one in listed}
+        specs = {service["Spec"]["Name"]: service["Spec"] for service in listed}
         paths = [types.STRINGS.show([path]) for path in compose_paths(request, env)]
         options = request.options.with_values(request.flags, "compose-file", paths)
         save_deploy(env.state, swarm, request.name, deploy_record(render(replace(request, options=options)), specs))
@@ -320,7 +341,7 @@ def _of_stack(name: str) -> str:
 
 
 async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``docker stack rm``: removes everything that has the stack's label."""
+    """Compiles ``docker stack rm``, which removes every object that has the stack's label."""
     for name in request.names:
         count = 0
         for collection in ("services", "secrets", "configs", "networks"):

@@ -27,7 +27,7 @@ _MESSAGES = (
     r"service (?P<service>\S+): (?:secret|config) not found: (?P<value>\S+)",
     r"(?:network|secret|config) \"(?P<value>.+?)\" is declared as external",
     r"(?:secret|config) not found: (?P<value>\S+)",
-    r"(?P<kind>secret|config) (?P<value>\S+) is there already",
+    r"(?P<kind>secret|config) (?P<value>\S+) already exists with different content",
     r"(?:open|stat) (?P<file>.+?): ",
     r"error decoding '(?P<field>[\w.]+)'|'(?P<field2>[\w.]+)' invalid",
     r"service (?P<service>\S+): ",
@@ -45,7 +45,14 @@ _ESCAPE_DOLLAR = "write $$ for a literal $, in quotes too"
 _KEY = re.compile(r"""(?<![\w.-])([\w.-]++)["']?: """)
 _BLOCK_KEY = re.compile(r"""(?P<indent>[ -]*+)["']?(?P<name>[\w.-]++)["']?: ++[|>]""")
 #: Errors about a value that may come from variable interpolation.
-_VALUE_ERROR = re.compile(r"""invalid image reference|Does not match format|parsing its value|invalid size: ''""")
+_VALUE_ERROR = re.compile(
+    r"invalid image reference|Does not match format|parsing its value|invalid size: ''"
+    r"|empty section between colons|empty volume spec"
+)
+#: An invalid entry of ``volumes``. The CLI gives its index and its interpolated value, but not its service.
+_BAD_VOLUME = re.compile(
+    r"'Volumes\[(?P<index>\d+)\]':? invalid (?:empty volume spec|spec: (?P<spec>.*?): (?:empty section|too many))"
+)
 #: Service keys, for "did you mean" suggestions.
 _SERVICE_KEYS = (
     *("build", "cap_add", "cap_drop", "command", "configs", "container_name", "credential_spec", "depends_on"),
@@ -64,24 +71,25 @@ _TOP_KEYS = ("configs", "networks", "secrets", "services", "version", "volumes")
 
 @dataclass(frozen=True, slots=True)
 class ComposeFile:
-    """A compose file's path and text."""
-
     path: str
     text: str
 
     def position(self, node: yaml.Node) -> FilePosition:
-        """Returns the position of a YAML node."""
         return self.at(node.start_mark.line + 1, node.start_mark.column)
 
     def at(self, line: int, column: int = 0) -> FilePosition:
-        """Returns the position of a 1-based line."""
+        """Returns a ``FilePosition`` for a 1-based line, with the file's text for display. Multi-line secrets are
+        redacted.
+        """
         shown = _without_secret_blocks(self.text.splitlines())
         lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in shown)
         return FilePosition(self.path, max(1, min(line, len(lines))), min(column, _MAX_SHOWN), lines)
 
 
 def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
-    """Redacts the lines below ``PASSWORD: |``, which would not be recognized as secret on their own."""
+    """Redacts multi-line YAML values such as ``PASSWORD: |``, whose lines would not be recognized as secret on their
+    own.
+    """
     block_indent: int | None = None
     for line in lines:
         indent = len(line) - len(line.lstrip())
@@ -93,8 +101,10 @@ def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
         yield line
 
 
-def locate_cli_error(message: str, files: Sequence[ComposeFile]) -> FlagError:
-    """Converts a docker CLI message to an error that points at the line in the first matching file."""
+def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mapping[str, str] | None = None) -> FlagError:
+    """Converts a docker CLI error message to a ``FlagError`` that points at the offending line of a compose file, if
+    that line can be found.
+    """
     text = " ".join(message.split()).removeprefix("Error: ")
     if len(text) > _MAX_SHOWN:
         text = f"{text[: _MAX_SHOWN // 2]}…{text[-_MAX_SHOWN // 2 :]}"
@@ -113,6 +123,8 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile]) -> FlagError:
             continue
         if bad_dollar := _dollar_in_secret(text, root, file):
             return bad_dollar
+        if volume := _bad_volume(text, root, environ or {}):
+            return FlagError(_clean_message(text), "compose-file", file=file.position(volume))
         for pattern in _MESSAGES:
             match = re.search(pattern, text)
             if match is None or root is None:
@@ -128,8 +140,28 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile]) -> FlagError:
     return FlagError(_clean_message(text), "compose-file", instead=_hint({}, text))
 
 
+def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]) -> yaml.Node | None:
+    """Returns the ``volumes`` entry that an "invalid volume spec" error from the docker CLI refers to; ``None`` for
+    other errors.
+    """
+    bad = _BAD_VOLUME.search(message)
+    if bad is None:
+        return None
+
+    def interpolated(use: re.Match[str]) -> str:
+        return use[0] if use["more"] else environ.get(use["bare"] or use["name"] or "", "")
+
+    for _, service in _pairs(_member(root, "services")):
+        entry, _ = _follow(service, f"volumes.{bad['index']}")
+        if isinstance(entry, yaml.ScalarNode) and _VARIABLE.sub(interpolated, entry.value) == (bad["spec"] or ""):
+            return entry
+    return None
+
+
 def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
-    """Returns a message and fix for a syntax error inside a secret, since the CLI's message may quote part of it."""
+    """If a YAML syntax error is inside a secret value, returns a (message, suggested fix) to show instead of the docker
+    CLI's message, which may leak part of the secret.
+    """
     line = position.text[position.line - 1] if position.text else ""
     before = line[: position.column]
     if redacted_text(f"{before}x").endswith("x"):
@@ -137,19 +169,21 @@ def _unquoted_secret(position: FilePosition) -> tuple[str, str] | None:
     keys = [key[1] for key in _KEY.finditer(redacted_text(f"{before}x"))]
     subject = f"The value of {keys[-1]}" if keys else "This value"
     if line.startswith("*", position.column):
-        return f"{subject} begins with *, but no anchor has that name", "put it in single quotes if it is no alias"
+        return f"{subject} starts with *, but no anchor has that name", "put it in single quotes if it is not an alias"
     return f"{subject} is not valid YAML", "put it in single quotes"
 
 
 def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -> FlagError | None:
-    """Returns the error for a stray ``$`` in a secret value, since the CLI's message quotes the whole value."""
+    """If the docker CLI's message is about a stray ``$`` in a secret value, returns an equivalent error that does not
+    quote the secret.
+    """
     quoted = _BAD_DOLLAR.search(message)
     if quoted is None or root is None or _REQUIRED.search(message):
         return None
     section, name = _follow(root, quoted["path"])
     for key, node, shown in _values(section, name.value if isinstance(name.value, str) else ""):
         if shown != node.value and "$" in _VARIABLE.sub(lambda use: "" if _is_complete(use) else "$", node.value):
-            text = f"The value of {key} has a $ that starts no variable"
+            text = f"The value of {key} has a $ that does not start a variable"
             return FlagError(text, "compose-file", instead=_ESCAPE_DOLLAR, file=file.position(node))
     return None
 
@@ -159,7 +193,9 @@ def _is_complete(use: re.Match[str]) -> bool:
 
 
 def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.ScalarNode, str]]:
-    """Yields (key, node, redacted text) for each scalar. In a list, the key may come from ``KEY=value``."""
+    """Yields (key, node, redacted text) for each scalar below a YAML node. For a list item ``KEY=value``, the key is
+    ``KEY``.
+    """
     if isinstance(node, yaml.ScalarNode):
         yield key, node, redacted_value(key, node.value)
     elif isinstance(node, yaml.MappingNode):
@@ -176,12 +212,14 @@ def _values(node: yaml.Node | None, key: str = "") -> Iterator[tuple[str, yaml.S
 
 
 def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> FlagError:
-    """Rewrites an error caused by unset or empty variables to name them; the CLI reports only the resulting value."""
+    """If a compose file error was caused by unset or empty environment variables, returns an error that names them. The
+    docker CLI reports only the interpolated value.
+    """
     required = _REQUIRED.search(error.message)
     names = [required[1]] if required else []
     if not required and error.file is not None and _VALUE_ERROR.search(error.message):
         uses = _VARIABLE.finditer(error.file.text[error.file.line - 1])
-        names = [name for one in uses if (name := one["bare"] or one["name"]) and not one["more"]]
+        names = [name for use in uses if (name := use["bare"] or use["name"]) and not use["more"]]
         names = [name for name in dict.fromkeys(names) if not environ.get(name)]
     if not names:
         return error
@@ -191,7 +229,9 @@ def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> Fla
 
 
 def _clean_message(text: str) -> str:
-    """Strips noise and the position prefix from a CLI message."""
+    """Removes prefixes such as ``yaml: line 3:`` and ``rpc error: …``, and quoted values, from a docker CLI error
+    message.
+    """
     text = re.sub(r"^(?:failed to parse \S+: |yaml: |line \d+: |decoding failed due to .*?: )+", "", text)
     text = re.sub(r"rpc error: code = \w+ desc = ", "", text)
     text = re.sub(r"(cannot decode \S+) `.*`", r"\1", text)
@@ -203,28 +243,30 @@ def _syntax(error: yaml.MarkedYAMLError, file: ComposeFile) -> str:
     lines = file.text.splitlines()
     line = lines[mark.line] if mark is not None and mark.line < len(lines) else ""
     if "\t" in line[: len(line) - len(line.lstrip())]:
-        return "indent with blanks, not tabs"
+        return "indent with spaces, not tabs"
     at_end = mark is not None and not "".join([line[mark.column :], *lines[mark.line + 1 :]]).strip()
-    return "the file ends too early" if at_end else ""
+    return "the file ends unexpectedly" if at_end else ""
 
 
 def _hint(named: Mapping[str, str], text: str) -> str:
     if "key" in named and "Additional property" in text:
         near = did_you_mean(named["key"], _SERVICE_KEYS if "path" in named else _TOP_KEYS)
-        return near if near.startswith("did") else "leave it out: docker stack does not know it"
+        return near if near.startswith("did") else "remove it: docker stack does not support it"
     if "undefined" in text:
         return f"declare {named['value']} at the end of the file"
     if "no image specified" in text:
         return "image: NAME"
     if "top-level object" in text:
-        return "it begins with services:"
+        return "start the file with services:"
     if "unsupported Compose file version" in text:
-        return 'this docker CLI wants version: "3.8" at the top'
+        return 'this docker CLI requires version: "3.8" at the top'
     return ""
 
 
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:
-    """Returns the YAML node that a message refers to."""
+    """Returns the YAML node that a docker CLI error refers to, given the named groups of the matching ``_MESSAGES``
+    pattern.
+    """
     field = named.get("field") or named.get("field2")
     if field:
         return next(_each(root, ["services", "*", *field.split(".")]), None)
@@ -243,7 +285,7 @@ def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.
 
 
 def _pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]]:
-    """Keys and values of a mapping, then those merged into it."""
+    """Yields a mapping's own (key, value) pairs, then those from YAML merge keys."""
     if not isinstance(node, yaml.MappingNode):
         return
     yield from ((key, value) for key, value in node.value if isinstance(key.value, str) and key.value != "<<")
@@ -254,7 +296,10 @@ def _pairs(node: yaml.Node | None) -> Iterator[tuple[yaml.ScalarNode, yaml.Node]
 
 
 def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
-    """Follows a dotted path as far as the file allows, and returns the node and its key. Names may contain dots."""
+    """Returns (node, key node) for the longest prefix of a dotted path that exists in the file.
+
+    Keys may themselves contain dots.
+    """
     key = node
     while path:
         if isinstance(node, yaml.SequenceNode):
@@ -272,7 +317,9 @@ def _follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
 
 
 def _each(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
-    """Yields the keys at a path of Go field names; ``*`` matches any key."""
+    """Yields the YAML key nodes that match a path of Go field names, ignoring case and underscores; ``*`` matches any
+    key.
+    """
     for key, value in _pairs(node):
         if path[0] == "*" or key.value.replace("_", "").lower() == path[0].replace("_", "").lower():
             if len(path) == 1:
@@ -295,7 +342,7 @@ def variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator
     warnings = list(islice(_variable_warnings(file, environ), _MAX_WARNINGS + 1))
     yield from warnings[:_MAX_WARNINGS]
     if len(warnings) > _MAX_WARNINGS:
-        yield "More variables are not set or are filled in."
+        yield "More variables are unset or are taken from your environment."
 
 
 def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterator[str]:
@@ -328,11 +375,11 @@ def _variable_warnings(file: ComposeFile, environ: Mapping[str, str]) -> Iterato
     for service, name, entry in _empty_variables(root):
         if environ.get(name):
             subject = f"Line {entry.start_mark.line + 1}: {name} of {service}"
-            yield f"{subject} is empty: docker fills in your own variable of that name."
+            yield f"{subject} is empty: docker takes its value from your environment."
 
 
 def _empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.Node]]:
-    """Service, name and node of each variable without a value, in the mapping form and in the list form."""
+    """Yields (service, name, YAML node) for each ``environment`` entry without a value, in mapping or list syntax."""
     for name, service in _pairs(_member(root, "services")):
         environment = _member(service, "environment")
         for key, value in _pairs(environment):
@@ -345,13 +392,15 @@ def _empty_variables(root: yaml.Node | None) -> Iterator[tuple[str, str, yaml.No
 
 
 def filled_size(text: str, environ: Mapping[str, str]) -> int:
-    """Returns the size of a value in bytes, including the variables that it references."""
+    """Estimates the size in bytes of a compose file value after its environment variables are interpolated."""
     names = (match["bare"] or match["name"] for match in _VARIABLE.finditer(text))
     return len(text.encode(errors="replace")) + sum(len(environ.get(name, "")) for name in names if name)
 
 
 def referenced_files(file: ComposeFile) -> Iterator[yaml.ScalarNode]:
-    """The paths that the CLI reads for this file: ``env_file``, and ``file`` of secrets and configs."""
+    """Yields the YAML nodes that name other files for the docker CLI to read: ``env_file``, and ``file`` of secrets and
+    configs.
+    """
     root = _root(file)
     for section, key in (("services", "env_file"), ("secrets", "file"), ("configs", "file")):
         for _, entry in _pairs(_member(root, section)):

@@ -1,7 +1,7 @@
-"""Exports a running stack as a compose file whose deployment changes nothing.
+"""Exports a running stack as a compose file that can be redeployed without changing anything.
 
-Each field is removed from a copy of the spec as it is written. Whatever remains cannot be expressed and is reported,
-including fields from newer engines.
+Each exported field is removed from a copy of the spec. The remaining fields, including any from newer engines, cannot
+be expressed in a compose file and are reported.
 """
 
 from __future__ import annotations
@@ -57,12 +57,12 @@ class ExportedStack:
 
     text: str
     files: Mapping[str, bytes] = field(repr=False)
-    """Content of its configs, by file name."""
-    lost: Sequence[str] = ()
+    """Content of the stack's configs, by file name."""
+    not_exported: Sequence[str] = ()
     """Settings that a compose file cannot express: ``Groups of web``."""
 
     def write(self, path: Path) -> None:
-        """Writes the files, readable only by this user.
+        """Writes the compose file to ``path`` and the config files next to it, readable only by this user.
 
         Raises ``OSError``; ``FileExistsError`` is raised before anything is written.
         """
@@ -76,7 +76,10 @@ class ExportedStack:
 
 
 async def compose_file(recorder: Recorder, stack: str) -> ExportedStack:
-    """Exports a stack. Raises ``BackendError``, or ``NotFound`` if the stack does not exist."""
+    """Exports a running stack as a compose file.
+
+    Raises ``BackendError``, or ``NotFound`` if the stack does not exist.
+    """
     specs = [as_object(service.get("Spec")) for service in await recorder.list("/services")]
     specs = [spec for spec in specs if nested(spec, "Labels", STACK_LABEL) == stack]
     if not specs:
@@ -116,7 +119,9 @@ def export_stack(
 
 
 class _Dumper(yaml.SafeDumper):
-    """Quotes every string that Go's YAML parser could read as something else: ``1234e56``, ``08``, ``0o17``, ``y``."""
+    """YAML dumper that quotes every string that Go's parser could read as another type, such as ``1234e56``, ``08``,
+    ``0o17`` or ``y``.
+    """
 
     def represent_str(self, data: str) -> yaml.ScalarNode:
         plain = re.fullmatch(r"[A-Za-z_/][ -~]*", data) and data not in ("y", "Y", "n", "N")
@@ -143,12 +148,16 @@ def _without_empty(values: Mapping[str, Any]) -> Spec:
 
 
 def _take(source: Any, /, **fields: str) -> Spec:
-    """Removes fields from an object, and returns those with a value under their compose keys."""
+    """Pops fields from a spec object and returns the non-empty ones under their compose keys. Each keyword argument is
+    ``compose_key="ApiField"``.
+    """
     return _without_empty({key: as_object(source).pop(name, None) for key, name in fields.items()})
 
 
 def _take_durations(source: Any, /, **fields: str) -> Spec:
-    """Like ``_take`` for durations; zero is kept."""
+    """Pops duration fields from a spec object and returns them formatted, such as ``5s``, under their compose keys.
+    Zero is kept.
+    """
     values = {key: as_object(source).pop(name, None) for key, name in fields.items()}
     return {key: show_duration(value) for key, value in values.items() if value is not None}
 
@@ -158,7 +167,7 @@ def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
 
 
 def _remaining(value: Any, path: str = "") -> Iterator[str]:
-    """The paths of the values that were not taken, as ``docker service inspect`` names them."""
+    """Yields the paths of the spec fields left over after the export, as named by ``docker service inspect``."""
     if isinstance(value, dict):
         for key, member in value.items():
             yield from _remaining(member, f"{path}.{key}" if path else key)
@@ -170,17 +179,17 @@ def _remaining(value: Any, path: str = "") -> Iterator[str]:
 
 
 class _Writer:
-    """Writes services and collects the top-level sections that they need."""
+    """Converts services to compose format and collects the top-level sections that they need."""
 
     def __init__(self, stack: str, networks: Mapping[str, Spec], objects: Mapping[str, Spec], swarm: Spec) -> None:
         self._stack, self._networks, self._objects, self._swarm = stack, networks, objects, swarm
         self._keys: dict[tuple[str, str], str] = {}
-        """The key of each declaration, by its section and content."""
+        """Maps (section, content) to the compose key of each top-level declaration."""
         self.sections: dict[str, Spec] = {
             name: {} for name in ("services", "networks", "volumes", "configs", "secrets")
         }
         self.version = 9
-        """The lowest minor version of the file format that supports all keys used."""
+        """The lowest minor version of compose file format 3.x that supports all the keys written so far."""
         self.files: dict[str, bytes] = {}
         self.lost: list[str] = []
         self.comments: list[str] = []
@@ -189,13 +198,17 @@ class _Writer:
         return bool(nested(item, "Labels", STACK_LABEL) == self._stack)
 
     def _new_key(self, section: str, name: str) -> str:
-        """Returns an unused key that the schema allows; a name may be a template, such as ``data-{{.Task.Slot}}``."""
+        """Returns an unused, schema-valid compose key for ``name``, which may be a template such as
+        ``data-{{.Task.Slot}}``.
+        """
         base = re.sub(r"[^A-Za-z0-9._-]+", "", name) or section
         keys = (base if number == 1 else f"{base}-{number}" for number in count(1))
         return next(key for key in keys if key not in self.sections[section])
 
     def _declare(self, section: str, name: str, definition: Spec | None) -> str:
-        """Declares a top-level object, as external if it has no definition. Returns its key."""
+        """Adds a network, volume, config or secret to its top-level section of the compose file, as ``external`` if
+        ``definition`` is ``None``. Returns its compose key.
+        """
         identity = (section, repr((name, definition)))
         if identity not in self._keys:
             prefix = "" if definition is None else f"{self._stack}_"
@@ -205,13 +218,13 @@ class _Writer:
         return self._keys[identity]
 
     def _unique(self, values: Sequence[Any] | None, what: str) -> list[Any]:
-        """Removes duplicates, which the schema does not allow in a list."""
+        """Removes duplicate values, which the compose schema forbids, and notes any removal in ``lost``."""
         unique = [value for index, value in enumerate(values or ()) if value not in (values or ())[:index]]
-        self.lost += [f"repeated {what}"] if len(unique) != len(values or ()) else []
+        self.lost += [f"duplicate {what}"] if len(unique) != len(values or ()) else []
         return unique
 
     def add_service(self, spec: Spec) -> None:
-        """Writes a service, removing each written field from ``spec``."""
+        """Adds a service to the compose file, removing each exported field from ``spec``."""
         name = spec.pop("Name")
         key = self._new_key("services", name.removeprefix(f"{self._stack}_"))
         if name != f"{self._stack}_{key}":
@@ -258,7 +271,7 @@ class _Writer:
 
     def _environment(self, variables: Sequence[str], service: str) -> list[str] | Spec:
         last = {variable.partition("=")[0]: variable for variable in variables}
-        self.lost += [f"repeated variables of {service}"] if len(last) != len(variables) else []
+        self.lost += [f"duplicate variables of {service}"] if len(last) != len(variables) else []
         if not any(variable == f"{name}=" for name, variable in last.items()):
             return list(last.values())
         # The CLI replaces an empty value with the caller's variable of that name, but no variable is named ``NAME=``.
@@ -268,7 +281,11 @@ class _Writer:
 
     def _hosts(self, lines: Sequence[str], service: str) -> list[str]:
         hosts = [f"{name}:{words[0]}" for words in map(str.split, lines) for name in words[1:]]
-        self.lost += [f"the grouping of names in Hosts of {service}"] if len(hosts) != len(lines) else []
+        self.lost += (
+            [f"the grouping of host names per line in the hosts entries of {service}"]
+            if len(hosts) != len(lines)
+            else []
+        )
         return self._unique(hosts, f"hosts of {service}")
 
     def _healthcheck(self, check: Spec | None) -> Spec:
@@ -288,7 +305,7 @@ class _Writer:
 
     def _attachments(self, attachments: Sequence[Spec], service: str) -> Spec:
         if not attachments:
-            self.lost.append(f"that {service} has no network")
+            self.lost.append(f"the fact that {service} has no networks")
         result: Spec = {}
         for attached in attachments:
             target = attached.pop("Target")
@@ -297,10 +314,10 @@ class _Writer:
             key = self._declare("networks", name, self._network(network) if self._is_own(network) else None)
             aliases = attached.pop("Aliases", None) or ()
             if key in result:
-                self.lost.append(f"that {service} is attached to {name} twice")
+                self.lost.append(f"the second attachment of {service} to {name}")
             if service not in aliases and name not in _PREDEFINED:
                 # ``docker service update --network-add`` adds no alias; a deploy always does.
-                self.lost.append(f"that {service} is not called so on {name}")
+                self.lost.append(f"the fact that {service} has no service-name alias on {name}")
             options = _take(attached, driver_opts="DriverOpts")
             self.version = max(self.version, 13 if options else 0)
             others = [alias for alias in dict.fromkeys(aliases) if alias != service or name in _PREDEFINED]
@@ -312,7 +329,9 @@ class _Writer:
         pools = ipam.get("Config") or ()
         subnets = [pool["Subnet"] for pool in pools if pool.get("Subnet")]
         if len(subnets) == 1 and self._may_be_assigned(subnets[0]):
-            self.comments.append(f"{name} has the subnet {subnets.pop()}; it is left to Docker's address pool")
+            self.comments.append(
+                f"{name} has the subnet {subnets.pop()}; it is omitted so that Docker assigns one from its pool"
+            )
         unwritable = {
             "EnableIPv6": network.get("EnableIPv6"),
             "ConfigFrom": nested(network, "ConfigFrom", "Network"),
@@ -321,7 +340,7 @@ class _Writer:
             "AuxiliaryAddresses": any(pool.get("AuxiliaryAddresses") for pool in pools),
             "Gateway": any(_has_custom_gateway(pool) for pool in pools),
         }
-        self.lost += [f"{what} of network {name}" for what in _without_empty(unwritable)]
+        self.lost += [f"{setting} of network {name}" for setting in _without_empty(unwritable)]
         ipam_driver = ipam.get("Driver") if ipam.get("Driver") != "default" else None
         options = network.get("Options") or {}
         return {
@@ -332,7 +351,10 @@ class _Writer:
         }
 
     def _may_be_assigned(self, text: str) -> bool:
-        """Checks whether the subnet could come from the swarm's pool; requested and assigned subnets look the same."""
+        """Returns whether the swarm may have assigned a subnet from its address pool.
+
+        The API does not distinguish assigned subnets from those that the user requested.
+        """
         subnet = ipaddress.ip_network(text, strict=False)
         pools = (
             ipaddress.ip_network(pool, strict=False) for pool in self._swarm.get("DefaultAddrPool") or [_DEFAULT_POOL]
@@ -341,7 +363,7 @@ class _Writer:
         return in_pool and subnet.prefixlen == (self._swarm.get("SubnetSize") or 24)
 
     def _source(self, noun: str, reference: Spec) -> str:
-        """Declares the config or secret that a service refers to. Returns its key."""
+        """Adds the config or secret that a service uses to the compose file's top level. Returns its compose key."""
         name, spec = reference.pop(f"{noun}Name"), self._objects.get(reference.pop(f"{noun}ID", ""), {})
         definition = None
         if self._is_own(spec) and noun == "Secret":
@@ -378,7 +400,7 @@ class _Writer:
             definition = _take(options.get("DriverConfig"), driver="Name", driver_opts="Options")
             definition |= _without_empty({"labels": _labels(options.pop("Labels", None))})
             if definition and not own:
-                self.lost.append(f"that volume {source} of {service} lacks the stack's label")
+                self.lost.append(f"the fact that volume {source} of {service} has no stack label")
             result["source"] = self._declare("volumes", source, definition if own or definition else None)
         return _without_empty(result)
 

@@ -1,4 +1,4 @@
-"""Stores the last deploy of each stack from this machine: its command and a digest of each resulting value."""
+"""Stores the last deploy of each stack from this machine: its command and a hash of each service spec value."""
 
 from __future__ import annotations
 
@@ -23,17 +23,20 @@ _IN_MEMORY: dict[str, LastDeploy] = {}
 
 @dataclass(frozen=True, slots=True)
 class LastDeploy:
-    """A deploy made from this machine."""
+    """Record of a stack's last ``docker stack deploy`` from this machine, used to detect manual changes since then."""
 
     line: str = ""
-    """The docker command, with absolute paths."""
+    """The ``docker stack deploy`` command line, with absolute paths."""
     salt: str = ""
-    """Makes the digests of equal values differ between records."""
+    """Salt for hashing the service spec values, so that equal values have different hashes in different deploy records.
+    """
     values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """For each service a short digest of each value, by its path."""
+    """Short digests of the spec values, keyed by service and then by path."""
 
     def manual_changes(self, name: str, before: Spec, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Returns the paths that differ between two specs of a service and were modified since this deploy."""
+        """Returns the paths of the spec fields that were changed by hand since this deploy and that the update from
+        ``before`` to ``after`` would overwrite.
+        """
         digests = self.values.get(name)
         if digests is None:
             return frozenset()
@@ -59,19 +62,22 @@ def deploy_record(line: str, specs: Mapping[str, Spec]) -> LastDeploy:
 
 
 def load_deploy(state: str, swarm: str, stack: str) -> LastDeploy:
-    """Returns a stack's last deploy, or an empty record if there was none."""
+    """Returns the record of a stack's last deploy from the state directory ``state``; empty if there is none."""
     return _read(state).get(f"{swarm}/{stack}", LastDeploy())
 
 
 def save_deploy(state: str, swarm: str, stack: str, deploy: LastDeploy | None) -> None:
-    """Saves a deploy, or deletes the record if ``deploy`` is ``None``. Raises ``OSError``."""
+    """Saves the record of a stack's deploy in the state directory ``state``; ``None`` deletes the record.
+
+    Raises ``OSError``.
+    """
     merged = {**_read(state), f"{swarm}/{stack}": deploy}
-    records = {key: one for key, one in merged.items() if one is not None}
+    records = {key: record for key, record in merged.items() if record is not None}
     if not state:
         _IN_MEMORY.clear()
         _IN_MEMORY.update(records)
         return
-    folders.write_private(_path(state), json.dumps({key: asdict(one) for key, one in records.items()}))
+    folders.write_private(_path(state), json.dumps({key: asdict(record) for key, record in records.items()}))
 
 
 def _path(state: str) -> Path:

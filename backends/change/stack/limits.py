@@ -1,4 +1,4 @@
-"""Limits on compose files, checked before the docker CLI or a YAML parser builds them in memory."""
+"""Size limits for compose files, checked before the docker CLI or a YAML parser loads the files into memory."""
 
 from __future__ import annotations
 
@@ -54,7 +54,9 @@ def checked_file(path: str, content: bytes, environ: Mapping[str, str]) -> Compo
 
 
 def check_referenced_files(file: ComposeFile, folder: str) -> None:
-    """Raises ``BadCommand`` for a referenced file that is too large or endless, since the CLI would read all of it."""
+    """Raises ``BadCommand`` if a file that the compose file refers to, such as an ``env_file``, is too large or is a
+    device. The docker CLI would read all of it.
+    """
     for node in referenced_files(file):
         path = os.path.join(folder, node.value)
         with contextlib.suppress(OSError, ValueError):  # the docker CLI reports a missing file
@@ -63,12 +65,14 @@ def check_referenced_files(file: ComposeFile, folder: str) -> None:
             if info.st_size > MAX_FILE_BYTES or (device and not os.path.samefile(path, os.devnull)):
                 limit = f"{MAX_FILE_BYTES >> 20} MiB"
                 message = f"{node.value} is {'a device' if device else f'larger than {limit}'}"
-                instead = f"name a file of at most {limit}"
+                instead = f"use a file of at most {limit}"
                 raise BadCommand(FlagError(message, "compose-file", instead=instead, file=file.position(node)))
 
 
 def _measure(file: ComposeFile, environ: Mapping[str, str]) -> None:
-    """Parses the file as an event stream, without recursion, and raises at the first limit exceeded."""
+    """Raises ``BadCommand`` if a compose file exceeds a limit on nesting depth, value length or size with aliases
+    expanded. Parses without recursion.
+    """
     total = _Extent(0)
     parents: list[tuple[str | None, _Extent]] = []
     anchors: dict[str | None, _Extent] = {}

@@ -8,9 +8,9 @@ from dataclasses import replace
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
 from backends.change.predict.effects import Action
 from backends.change.predict.summary import may_stop, task_counts, task_summary
-from backends.change.request import Request, Several
+from backends.change.request import Request, RequestSequence
 from backends.change.service.changes import changed_values, changes, path_label, reordered_values
-from backends.change.service.check import subject
+from backends.change.service.check import checked_service
 from backends.change.service.edit import network_names
 from backends.change.service.old_engines import ignored_settings
 from backends.change.service.plan import task_count
@@ -23,7 +23,7 @@ from backends.state.wording import listing, plural
 
 
 def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``stack deploy``."""
+    """Describes what ``stack deploy`` will do, for the user to confirm."""
     title = f"Deploy {request.name}"
     if compiled is None:
         file = listing(request.options.values("compose-file"))
@@ -36,20 +36,20 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         for path in sorted(t.manual_changes)
     ]
     drift = (
-        f"{plural(len(lost), 'value')} changed since the last deploy from here {'is' if len(lost) == 1 else 'are'} "
-        f"lost: {listing(lost)}."
+        f"{plural(len(lost), 'value')} changed since the last deploy from this machine "
+        f"{'is' if len(lost) == 1 else 'are'} overwritten: {listing(lost)}."
     )
     cautions = [drift] if lost else []
     specs = [as_object(step.body) for step in compiled.writes if step.path == "/services/create"]
     specs += [as_object(t.after) for t in compiled.targets if t.kind == "service"]
-    cautions += [text for spec in specs for text in ignored_settings(spec, subject(spec).service, snapshot)]
+    cautions += [text for spec in specs for text in ignored_settings(spec, checked_service(spec).service, snapshot)]
     created = [
         _object_name(step) for step in compiled.writes if step.id_placeholder and step.path != "/services/create"
     ]
     updated = [f"{t.kind} {t.name}" for t in compiled.targets if t.kind != "service"]
     facts = [("creates", listing(created, 8))] if created else []
     facts += [("labels", listing(updated, 8))] if updated else []
-    counts = {fate: [one for one in outcomes if one.action is fate] for fate in DeployAction}
+    counts = {fate: [outcome for outcome in outcomes if outcome.action is fate] for fate in DeployAction}
     # The docker CLI prints this for each service, and the text is all that is available.
     notes = tuple(dict.fromkeys(text for text in compiled.warnings if "could not be accessed on a registry" in text))
     if not compiled.writes:
@@ -57,11 +57,11 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
             title, (f"{request.name} {deployed(request, compiled)}.",), services=outcomes, footnotes=notes
         )
     totals = ", ".join(f"{len(group)} {fate}" for fate, group in counts.items() if group)
-    stops = sum(one.stops for one in outcomes)
+    stops = sum(outcome.stops for outcome in outcomes)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
-    otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is touched."
+    otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is affected."
     scaled_to_0 = [e.name for e in compiled.effects if (e.action, e.kind, e.note) == (Action.STOP, "service", "")]
-    outage = f" No task of {listing(scaled_to_0)} is left." if scaled_to_0 else ""
+    outage = f" No tasks of {listing(scaled_to_0)} remain." if scaled_to_0 else ""
     return PlanSummary(
         title,
         (
@@ -76,24 +76,24 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
 
 
 def deployed(request: StackDeploy, compiled: Compiled) -> str:
-    """Returns the result of a deploy, as a phrase that follows the stack's name."""
+    """Returns the phrase that follows the stack's name in a deploy's result message, such as ``deployed``."""
     if not compiled.ignored:
-        return "deployed" if compiled.writes else "is as the file says; nothing changes"
+        return "deployed" if compiled.writes else "already matches the file; nothing changes"
     names = listing(compiled.ignored)
     if compiled.writes:
         return f"deployed (except for the settings of {names})"
-    return f"stays as it is: Docker does not apply the file to the existing {names}"
+    return f"is unchanged: Docker does not apply the file to the existing {names}"
 
 
 def _outcomes(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> Iterator[ServiceChange]:
-    """Yields the outcome for each service. One without a write is unchanged: it matches the file or is not in it."""
+    """Yields what a deploy does to each service of the stack: remove, change, create or leave unchanged."""
     remaining = {s.id: s for s in snapshot.services.values() if s.stack == request.name}
     for step in compiled.writes:
         service = remaining.pop(step.path.split("/")[2], None) if step.method == "DELETE" else None
         if service is not None:
             counts = task_counts(step.effects)
             yield ServiceChange(
-                service.name, DeployAction.REMOVED, task_summary(counts) or "no task runs", counts.total()
+                service.name, DeployAction.REMOVED, task_summary(counts) or "no running tasks", counts.total()
             )
     for target in compiled.targets:
         if target.kind == "service":
@@ -102,8 +102,8 @@ def _outcomes(request: StackDeploy, snapshot: Snapshot, compiled: Compiled) -> I
         if step.path == "/services/create":
             starts = task_summary(task_counts(step.effects)) or "no task starts"
             yield ServiceChange(str(as_object(step.body).get("Name")), DeployAction.CREATED, starts)
-    for service in sorted(remaining.values(), key=lambda one: one.name):
-        yield ServiceChange(service.name, DeployAction.UNCHANGED, "not written")
+    for service in sorted(remaining.values(), key=lambda unchanged: unchanged.name):
+        yield ServiceChange(service.name, DeployAction.UNCHANGED, "not updated")
 
 
 def _changed(target: SpecChange, service: Service | None, compiled: Compiled, snapshot: Snapshot) -> ServiceChange:
@@ -112,7 +112,7 @@ def _changed(target: SpecChange, service: Service | None, compiled: Compiled, sn
     # Derived values get no row.
     shown = {change.label(network_names(snapshot)): change.path in target.manual_changes for change in field_changes}
     values = [
-        replace(v, manually_changed=shown.get(v.what, False))
+        replace(v, manually_changed=shown.get(v.label, False))
         for v in changed_values(field_changes, network_names(snapshot))
     ]
     values += reordered_values(before, after)
@@ -132,27 +132,32 @@ def _object_name(step: ApiCall) -> str:
 
 
 def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Rolls back the changed services, or removes the stack if it is new."""
+    """Returns the commands that undo a deploy: roll back changed services and remove new ones, or remove the whole
+    stack if it is new.
+    """
     if request.name not in snapshot.stacks:
         return Undo(StackRemove(names=(request.name,)))
     undo_requests: list[Request] = [ServiceRollback(name=t.name) for t in compiled.changed if t.kind == "service"]
     created = [str(as_object(step.body)["Name"]) for step in compiled.writes if step.path == "/services/create"]
     undo_requests += [ServiceRemove(names=tuple(created))] if created else []
     removes = any(step.method == "DELETE" for step in compiled.writes)
-    note = "what is removed comes back with the file that had it" if removes else ""
+    note = "to restore removed services, deploy the previous file" if removes else ""
     if not undo_requests:
         return Undo(note="none: deploy the previous file")
-    return Undo(undo_requests[0] if len(undo_requests) == 1 else Several(parts=tuple(undo_requests)), note)
+    return Undo(undo_requests[0] if len(undo_requests) == 1 else RequestSequence(parts=tuple(undo_requests)), note)
 
 
 def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``stack rm``."""
+    """Describes what ``stack rm`` will do, for the user to confirm."""
     names, services = listing(request.names), [s for s in snapshot.services.values() if s.stack in request.names]
     tasks = sum(task_count(service, snapshot) for service in services)
-    lines = [f"Removes {names} with {plural(len(services), 'service')}, and stops {plural(tasks, 'task')}, for good."]
-    kept = {effect.id for effect in compiled.effects if effect.action is Action.KEEP} if compiled else set()
+    lines = [f"Permanently removes {names} with {plural(len(services), 'service')}, and stops {plural(tasks, 'task')}."]
+    kept_ids = {effect.id for effect in compiled.effects if effect.action is Action.KEEP} if compiled else set()
     removed = [
-        (f"{kind}s", [one.name for one in objects.values() if one.stack in request.names and one.id not in kept])
+        (
+            f"{kind}s",
+            [item.name for item in objects.values() if item.stack in request.names and item.id not in kept_ids],
+        )
         for kind, objects in (
             ("service", snapshot.services),
             ("network", snapshot.networks),
@@ -162,6 +167,8 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
     ]
     facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed if object_names]
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
-    facts.append(("stays", f"volume {listing(volumes)}, on its nodes" if volumes else "what other stacks and you made"))
+    facts.append(
+        ("keeps", f"volume {listing(volumes)}, on its nodes" if volumes else "objects created outside this stack")
+    )
     notes = ("The content of its secrets cannot be read back.",) if dict(removed)["secrets"] else ()
     return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts))

@@ -1,4 +1,6 @@
-"""Computes the spec that a deploy writes, which differs from the stored one only where the file requires it."""
+"""Computes the service spec that a stack deploy sends, changing the stored spec only where the compose file requires
+it.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +11,7 @@ from typing import Any
 from backends.change.service.changes import keyed
 from backends.change.service.defaults import normalized
 from backends.change.service.parts import CONTAINER, Path
-from backends.change.spec import Spec, as_object, nested, sub
+from backends.change.spec import Spec, as_object, ensure_dict, nested
 
 #: The label in which the CLI stores the image name from the file.
 IMAGE_LABEL = "com.docker.stack.image"
@@ -23,18 +25,20 @@ _UNORDERED = frozenset(
 
 
 def reconciled_spec(before: Spec, posted: Spec, networks: Mapping[str, str], api_version: str = "") -> Spec:
-    """Returns ``posted`` as the engine would store it, or ``before`` itself if the two are equivalent.
+    """Returns the service spec that a stack deploy should send, given the current spec ``before`` and the spec
+    ``posted`` by the docker CLI.
 
-    Equivalent parts are taken from ``before``, so that they restart no task. ``networks`` maps names to IDs.
+    Equivalent parts are copied from ``before`` to avoid needless task restarts; if all are equivalent, the result is
+    ``before`` itself. ``networks`` maps names to IDs.
     """
     after = normalized(posted, api_version)
-    task = sub(after, "TaskTemplate")
+    task = ensure_dict(after, "TaskTemplate")
     for attachment in task.get("Networks", ()):
         attachment["Target"] = networks.get(attachment["Target"], attachment["Target"])
     # The CLI sends platforms only if it queried the registry.
     platforms = nested(before, "TaskTemplate", "Placement", "Platforms")
     if platforms and nested(before, *CONTAINER, "Image") == nested(after, *CONTAINER, "Image"):
-        sub(task, "Placement")["Platforms"] = platforms
+        ensure_dict(task, "Placement")["Platforms"] = platforms
     stored = normalized(before)
     if _comparable((), _without_image_label(stored)) == _comparable((), _without_image_label(after)):
         return before
@@ -58,7 +62,9 @@ def _comparable(path: Path, value: Any) -> Any:
 
 
 def _merged(path: Path, before: Any, stored: Any, after: Any) -> Any:
-    """``after`` with the unchanged parts of ``before``; ``stored`` is ``before`` normalized."""
+    """Returns the new spec value ``after``, with every part that is equivalent to the old value copied from ``before``.
+    ``stored`` is ``before`` normalized to the form in which the engine stores it.
+    """
     if _comparable(path, stored) == _comparable(path, after):
         return before
     if isinstance(after, dict) and isinstance(before, dict):

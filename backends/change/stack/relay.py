@@ -25,20 +25,18 @@ class CliRequest:
 
     method: str
     path: str
-    """Without the version prefix, including the query string."""
+    """The request path without the version prefix, including the query string."""
     body: Json = field(default=None, repr=False)
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Registry credentials."""
+    """HTTP headers with registry credentials."""
 
 
 CliHandler = Callable[[CliRequest], Awaitable[Json]]
-"""Responds to a request; raises ``BackendError``."""
+"""Callback that returns the JSON response to a docker CLI request, or raises ``BackendError``."""
 
 
 @dataclass(frozen=True, slots=True)
 class CliResult:
-    """The result of a docker CLI run."""
-
     code: int
     stderr: str
 
@@ -101,7 +99,7 @@ async def run_docker(
 async def _reply(
     reader: asyncio.StreamReader, handler: CliHandler, api_version: str, failed: list[BackendError]
 ) -> bytes:
-    """Reads one request and returns its response; the connection is then closed."""
+    """Reads one HTTP request from the docker CLI, passes it to ``handler`` and returns the raw HTTP response."""
     head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1")
     first, *lines = head.splitlines()
     method, target, _ = first.split(" ", 2)

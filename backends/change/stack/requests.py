@@ -24,6 +24,7 @@ class StackDeploy(OneNamed):
                 short="c",
                 repeatable=True,
                 source=Source.FILE,
+                suffixes=(".yaml", ".yml"),
             ),
             _detach("Exit immediately instead of waiting for the stack services to converge"),
             Flag("prune", types.BOOL, "Prune services that are no longer referenced", Section.BASIC),

@@ -1,4 +1,4 @@
-"""Checks for ``docker swarm``: what the engine would reject, and what is risky."""
+"""Checks ``docker swarm`` commands for invalid and risky changes."""
 
 from __future__ import annotations
 
@@ -20,25 +20,31 @@ _HOUR = 3600 * 10**9
 def init(request: SwarmInit, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks ``swarm init``."""
     options = request.options
-    yield from _membership(snapshot, "" if options.flag("force-new-cluster") else "docker swarm leave --force first")
+    yield from _membership(
+        snapshot, "" if options.flag("force-new-cluster") else "run docker swarm leave --force first"
+    )
     port = SwarmInit.flags["data-path-port"].type.parse(options.text("data-path-port", "0"))
     if port and not 1024 <= port <= 49151:
-        yield error(f"invalid data path port: {port} is not in 1024-49151", "data-path-port", "1024 to 49151")
+        yield error(f"invalid data path port: {port} is not in 1024-49151", "data-path-port", "use 1024 to 49151")
     yield from _pools(request, context.routes)
     if not options.text("advertise-addr") and len({r.interface for r in context.routes if r.interface != "lo"}) > 1:
         yield note(
-            "This machine has several addresses: others must reach the one that is advertised.", "advertise-addr"
+            "This machine has several addresses: other nodes must be able to reach the advertised one.",
+            "advertise-addr",
         )
     yield from _settings(request)
 
 
 def _membership(snapshot: Snapshot, leave: str) -> Iterator[Diagnostic]:
-    """Rejects engines that cannot join. ``leave`` is the fix for one already in a swarm; empty if that is allowed."""
+    """Yields errors if the engine cannot create or join a swarm: it is already in one, or uses live-restore.
+
+    ``leave`` is the suggested fix for the first case; if empty, that case is not an error.
+    """
     if snapshot.in_swarm and leave:
         yield error("This node is already part of a swarm.", "", leave)
     if snapshot.engine is not None and snapshot.engine.live_restore:
         message = "--live-restore daemon configuration is incompatible with swarm mode"
-        yield error(message, "", 'take "live-restore" out of daemon.json and restart the engine')
+        yield error(message, "", 'remove "live-restore" from daemon.json and restart the engine')
 
 
 def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagnostic]:
@@ -50,8 +56,8 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
     for text in requested:
         pool = subnets.read(text)
         if pool is not None and (length < pool.prefixlen or length > 29):
-            message = f"invalid default-addr-pool-mask-length {length}: networks cut from {text} cannot be that size"
-            yield error(message, "default-addr-pool-mask-length", f"{pool.prefixlen} to 29")
+            message = f"invalid default-addr-pool-mask-length {length}: subnets of {text} cannot be that size"
+            yield error(message, "default-addr-pool-mask-length", f"use {pool.prefixlen} to 29")
     used = subnets.used_subnets(Snapshot(), routes)
     for text in requested or [subnets.SWARM_POOL[0]]:
         pool = subnets.read(text)
@@ -59,9 +65,9 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
             free = listing(subnets.free_subnets(used, (("10.0.0.0/8", 16), ("172.16.0.0/12", 16)), 2))
             which = "The default pool" if not requested else "The pool"
             yield warning(
-                f"{which} {text} contains {other.subnet}, {other.used_by}: overlays may take its addresses.",
+                f"{which} {text} contains {other.subnet}, {other.used_by}: overlays may conflict with it.",
                 "default-addr-pool",
-                f"--default-addr-pool {free}" if free else "a pool that does not overlap",
+                f"--default-addr-pool {free}" if free else "use a pool that does not overlap",
             )
             break
 
@@ -69,7 +75,7 @@ def _pools(request: SwarmInit, routes: Sequence[SubnetRoute]) -> Iterator[Diagno
 def _settings(request: SwarmInit | SwarmUpdate) -> Iterator[Diagnostic]:
     options, table = request.options, SwarmUpdate.flags
     if "cert-expiry" in options and table["cert-expiry"].type.parse(options.text("cert-expiry")) < _HOUR:
-        yield error("minimum certificate expiry time is 1h0m0s", "cert-expiry", "1h or more")
+        yield error("minimum certificate expiry time is 1h0m0s", "cert-expiry", "use 1h or more")
     if "dispatcher-heartbeat" in options:
         beat = table["dispatcher-heartbeat"].type.parse(options.text("dispatcher-heartbeat"))
         if beat < 0:
@@ -86,12 +92,12 @@ def update(request: SwarmUpdate, snapshot: Snapshot, context: CheckContext) -> I
 
 def join(request: SwarmJoin, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     """Checks ``swarm join``."""
-    yield from _membership(snapshot, "docker swarm leave first")
+    yield from _membership(snapshot, "run docker swarm leave first")
     token = request.options.text("token")
     if not token:
-        yield error("A join token is needed.", "token", "the one that docker swarm join-token shows on a manager")
+        yield error("A join token is required.", "token", "get it with docker swarm join-token on a manager")
     elif not _TOKEN.match(token):
-        yield error("invalid join token", "token", "SWMTKN-1-… as docker swarm join-token shows it")
+        yield error("invalid join token", "token", "use the SWMTKN-1-… token from docker swarm join-token")
 
 
 def leave(request: SwarmLeave, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -100,4 +106,4 @@ def leave(request: SwarmLeave, snapshot: Snapshot, context: CheckContext) -> Ite
         yield error("This node is not part of a swarm.", "")
     elif snapshot.is_manager and not request.options.flag("force"):
         message = "You are attempting to leave the swarm on a node that is participating as a manager."
-        yield error(message, "force", "demote it first with docker node demote, or --force")
+        yield error(message, "force", "demote it first with docker node demote, or use --force")

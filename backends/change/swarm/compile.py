@@ -8,7 +8,7 @@ from typing import Any
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import FlagTable, OptionSet
-from backends.change.spec import Spec, assign, nested, sub
+from backends.change.spec import Spec, assign, ensure_dict, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult
 from backends.change.swarm.requests import (
     SwarmCa,
@@ -34,12 +34,12 @@ def _availability(options: OptionSet) -> str:
     text = options.text("availability")
     if text.lower() not in _AVAILABILITIES:
         message = f'invalid availability "{text}", only active, pause and drain are supported'
-        raise refuse(message, "availability", "active, pause or drain")
+        raise refuse(message, "availability", "use active, pause or drain")
     return text.lower()
 
 
 async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm init``."""
+    """Compiles ``swarm init``."""
     options, table = request.options, SwarmInit.flags
     spec: Spec = {
         "Labels": None,
@@ -69,22 +69,24 @@ async def init(request: SwarmInit, recorder: Recorder, env: CommandEnvironment) 
 
 
 def _merge(spec: Spec, options: OptionSet, table: FlagTable, env: CommandEnvironment, ca_cert: str = "") -> None:
-    """Edits a swarm's spec. ``ca_cert`` replaces the certificate of each external CA, where there is one."""
+    """Applies the flags to a swarm's spec. ``ca_cert``, if given, replaces the certificate of each external CA."""
     if "task-history-limit" in options:
-        sub(spec, "Orchestration")["TaskHistoryRetentionLimit"] = _value(table, options, "task-history-limit", 5)
+        ensure_dict(spec, "Orchestration")["TaskHistoryRetentionLimit"] = _value(
+            table, options, "task-history-limit", 5
+        )
     if "dispatcher-heartbeat" in options:
-        assign(sub(spec, "Dispatcher"), "HeartbeatPeriod", _value(table, options, "dispatcher-heartbeat", 0))
+        assign(ensure_dict(spec, "Dispatcher"), "HeartbeatPeriod", _value(table, options, "dispatcher-heartbeat", 0))
     if "max-snapshots" in options:
-        sub(spec, "Raft")["KeepOldSnapshots"] = _value(table, options, "max-snapshots", 0)
+        ensure_dict(spec, "Raft")["KeepOldSnapshots"] = _value(table, options, "max-snapshots", 0)
     if "snapshot-interval" in options:
-        assign(sub(spec, "Raft"), "SnapshotInterval", _value(table, options, "snapshot-interval", 0))
+        assign(ensure_dict(spec, "Raft"), "SnapshotInterval", _value(table, options, "snapshot-interval", 0))
     if "autolock" in options:
-        sub(spec, "EncryptionConfig")["AutoLockManagers"] = options.flag("autolock")
+        ensure_dict(spec, "EncryptionConfig")["AutoLockManagers"] = options.flag("autolock")
     if "cert-expiry" in options:
-        assign(sub(spec, "CAConfig"), "NodeCertExpiry", _value(table, options, "cert-expiry", 0))
+        assign(ensure_dict(spec, "CAConfig"), "NodeCertExpiry", _value(table, options, "cert-expiry", 0))
     if "external-ca" in options:
         endpoints = [table["external-ca"].type.parse(text) for text in options.values("external-ca")]
-        sub(spec, "CAConfig")["ExternalCAs"] = [_endpoint(e, env, ca_cert) for e in endpoints]
+        ensure_dict(spec, "CAConfig")["ExternalCAs"] = [_endpoint(e, env, ca_cert) for e in endpoints]
 
 
 def _endpoint(endpoint: Spec, env: CommandEnvironment, ca_cert: str) -> Spec:
@@ -95,7 +97,7 @@ def _endpoint(endpoint: Spec, env: CommandEnvironment, ca_cert: str) -> Spec:
 
 
 async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm join``."""
+    """Compiles ``swarm join``."""
     options = request.options
     body: Spec = {
         "ListenAddr": _value(SwarmJoin.flags, options, "listen-addr", "0.0.0.0:2377"),
@@ -109,12 +111,12 @@ async def join(request: SwarmJoin, recorder: Recorder, env: CommandEnvironment) 
 
 
 async def leave(request: SwarmLeave, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm leave``."""
+    """Compiles ``swarm leave``."""
     recorder.write("POST", "/swarm/leave" + ("?force=1" if request.options.flag("force") else ""))
 
 
 async def update(request: SwarmUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm update``."""
+    """Compiles ``swarm update``."""
     if not request.options.items:
         raise refuse("docker swarm update changes nothing without a flag.", "", "such as --task-history-limit 3")
     swarm = await recorder.get("/swarm")
@@ -129,7 +131,7 @@ def _update(swarm: Spec, spec: Spec, recorder: Recorder, rotate: str = "") -> No
 
 
 async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm join-token``; without ``--rotate`` it only reads."""
+    """Compiles ``swarm join-token``, which is read-only without ``--rotate``."""
     swarm = await recorder.get("/swarm")
     if not request.options.flag("rotate"):
         return
@@ -138,7 +140,7 @@ async def join_token(request: SwarmJoinToken, recorder: Recorder, env: CommandEn
 
 
 async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm unlock`` with the key from standard input."""
+    """Compiles ``swarm unlock``, with the key from standard input."""
     info = await recorder.get("/info")
     state = nested(info, "Swarm", "LocalNodeState")
     if state in ("inactive", None, ""):
@@ -150,7 +152,7 @@ async def unlock(request: SwarmUnlock, recorder: Recorder, env: CommandEnvironme
 
 
 async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm unlock-key``; without ``--rotate`` it only reads."""
+    """Compiles ``swarm unlock-key``, which is read-only without ``--rotate``."""
     if not request.options.flag("rotate"):
         await recorder.get("/swarm/unlockkey")
         return
@@ -163,7 +165,7 @@ async def unlock_key(request: SwarmUnlockKey, recorder: Recorder, env: CommandEn
 
 
 async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> None:
-    """``swarm ca``; without ``--rotate`` it only reads."""
+    """Compiles ``swarm ca``, which is read-only without ``--rotate``."""
     options = request.options
     cert, key = (_pem(env, options.text(flag), flag) if flag in options else "" for flag in ("ca-cert", "ca-key"))
     swarm = await recorder.get("/swarm")
@@ -185,7 +187,7 @@ async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> N
         raise refuse(message, "ca-cert", "add --ca-key or --external-ca")
     spec = copy.deepcopy(swarm.get("Spec") or {})
     _merge(spec, options, SwarmCa.flags, env, cert)
-    config = sub(spec, "CAConfig")
+    config = ensure_dict(spec, "CAConfig")
     assign(config, "SigningCACert", cert)
     assign(config, "SigningCAKey", key)
     if not cert and not key:
@@ -194,7 +196,9 @@ async def ca(request: SwarmCa, recorder: Recorder, env: CommandEnvironment) -> N
 
 
 async def probe(step: ApiCall, engine: Lookup) -> WriteResult:
-    """Checks whether this node has joined, left or been unlocked."""
+    """Checks whether a ``swarm init``, ``join``, ``leave`` or ``unlock`` request whose response was lost took effect,
+    from the node's state in ``/info``.
+    """
     state = nested(await engine.call("GET", "/info"), "Swarm", "LocalNodeState")
     if step.path.startswith("/swarm/leave"):
         return WriteResult.DONE if state == "inactive" else WriteResult.NOT_YET
@@ -207,5 +211,5 @@ def _pem(env: CommandEnvironment, path: str, flag: str) -> str:
     content = env.text(path, flag)
     if "-----BEGIN " not in content or "-----END " not in content:
         message = f'invalid argument "{path}" for "--{flag}" flag: file contents must be in PEM format'
-        raise refuse(message, flag, "a file that begins with -----BEGIN")
+        raise refuse(message, flag, "use a file that starts with -----BEGIN")
     return content

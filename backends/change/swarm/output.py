@@ -44,7 +44,7 @@ async def update(request: SwarmUpdate, compiled: Compiled, responses: Sequence[A
 
 
 async def ca(request: SwarmCa, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:
-    """The root certificate."""
+    """Returns the root certificate."""
     swarm = as_object(await engine.call("GET", "/swarm"))
     return {"certificate": str(nested(swarm, "TLSInfo", "TrustRoot") or "")}
 
@@ -54,7 +54,7 @@ async def _own_node(engine: Lookup) -> str:
 
 
 async def _join_lines(node: str, engine: Lookup, roles: tuple[str, ...]) -> dict[str, str]:
-    """``docker swarm join --token … ADDRESS`` for each role."""
+    """Returns the ``docker swarm join --token … ADDRESS`` command for each role."""
     inspected = as_object(await engine.call("GET", f"/nodes/{segment(node)}"))
     swarm = as_object(await engine.call("GET", "/swarm"))
     address = nested(inspected, "ManagerStatus", "Addr") or ""

@@ -1,4 +1,4 @@
-"""Plans of ``docker swarm``, with the quorum guard."""
+"""Plans for ``docker swarm`` commands, including the check that a manager can leave without breaking quorum."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from backends.state.wording import listing, plural
 
 
 def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``swarm leave``."""
+    """Describes what ``swarm leave`` will do, for the user to confirm."""
     node = snapshot.nodes.get(snapshot.node_id)
     lines = ["Tasks on this node stop; its overlay networks are removed."]
     effects = drain([node], snapshot) if node is not None else None
@@ -41,7 +41,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
         lines.append(message)
         refusal, moved, cautions = PlanRefusal(message, change.alternatives), None, ()
     else:
-        lines.append("It stays in the list of managers as unreachable: demote it first to keep the count right.")
+        lines.append("It stays in the manager list as unreachable: demote it first so it no longer counts for quorum.")
         cautions = (*leader_warning([node], change), *cautions)
     return PlanSummary(
         "Leave the swarm as a manager",
@@ -56,32 +56,32 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
 #: Rotations: (message, fact row in the plan).
 _TOKEN = (
     "Creates a new one; the old one stops working at once.",
-    ("ends", "lines with the old token in scripts and notes, and attempts to join that are under way"),
+    ("revokes", "join commands with the old token in scripts and notes, and joins in progress"),
 )
 _KEY = (
     "Creates a new one; managers adopt it within minutes.",
-    ("keep", "both: a manager that restarts before it has heard of it asks for the old one"),
+    ("keep", "the old key too: a manager that restarts before it gets the new key needs the old one"),
 )
 _AUTHORITY = (
-    "Gives every node a new certificate, one after the other; everything keeps running.",
-    ("ends", "both join tokens: they name the authority"),
+    "Issues a new certificate to every node in turn; everything keeps running.",
+    ("revokes", "both join tokens: they contain the CA's digest"),
 )
 
 
 def join(request: SwarmJoin, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``swarm join``."""
-    return PlanSummary(f"Join the swarm at {request.remote}", ("The token decides: worker or manager.",))
+    """Describes what ``swarm join`` will do, for the user to confirm."""
+    return PlanSummary(f"Join the swarm at {request.remote}", ("The token determines the role: worker or manager.",))
 
 
 def join_token(request: SwarmJoinToken, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``swarm join-token``."""
+    """Describes what ``swarm join-token`` will do, for the user to confirm."""
     if request.options.flag("rotate"):
         return _rotation_summary(f"the {request.role} token", _TOKEN, snapshot)
     return _show_summary(f"the {request.role} join token")
 
 
 def unlock_key(request: SwarmUnlockKey, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``swarm unlock-key``."""
+    """Describes what ``swarm unlock-key`` will do, for the user to confirm."""
     return (
         _rotation_summary("the unlock key", _KEY, snapshot)
         if request.options.flag("rotate")
@@ -90,7 +90,7 @@ def unlock_key(request: SwarmUnlockKey, snapshot: Snapshot, compiled: Compiled |
 
 
 def ca(request: SwarmCa, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``swarm ca``."""
+    """Describes what ``swarm ca`` will do, for the user to confirm."""
     if request.options.flag("rotate"):
         return _rotation_summary("the certificate authority", _AUTHORITY, snapshot)
     return _show_summary("the root certificate")
@@ -108,22 +108,22 @@ def _rotation_summary(title: str, texts: tuple[str, tuple[str, str]], snapshot: 
     cautions = []
     if texts is _AUTHORITY and not_ready:
         cautions.append(
-            f"{listing(not_ready, 3)} would get a new certificate only once back: "
+            f"{listing(not_ready, 3)} must be up again to get a new certificate: "
             "the rotation ends when all nodes have one."
         )
     return PlanSummary(f"Rotate {title}", (texts[0],), facts=tuple(facts), cautions=tuple(cautions))
 
 
 def update(request: SwarmUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``swarm update``."""
+    """Describes what ``swarm update`` will do, for the user to confirm."""
     options = request.options
     was = snapshot.swarm is not None and snapshot.swarm.autolock
     if "autolock" not in options or options.flag("autolock") is was:
         return PlanSummary("Update the swarm", ("Changes settings of the managers; no task restarts.",))
     if options.flag("autolock"):
-        facts = (("key", "shown by :tokens and by docker swarm unlock-key: keep it where managers are not"),)
+        facts = (("key", "shown by :tokens and by docker swarm unlock-key: do not store it on a manager"),)
         return PlanSummary("Turn autolock on", _autolock(True), facts=facts)
-    return PlanSummary("Turn autolock off", ("Managers restart without the unlock key again.",))
+    return PlanSummary("Turn autolock off", ("Managers no longer need the unlock key after a restart.",))
 
 
 def forces_new_cluster(request: SwarmInit) -> bool:
@@ -131,38 +131,38 @@ def forces_new_cluster(request: SwarmInit) -> bool:
 
 
 def undo_init(request: SwarmInit, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Leaves the new swarm. Managers dropped by ``--force-new-cluster`` cannot be restored."""
+    """Returns the ``swarm leave --force`` that undoes ``swarm init``. ``--force-new-cluster`` cannot be undone."""
     if forces_new_cluster(request):
         return Undo(note="none: the other managers have to join again")
     return Undo(SwarmLeave(options=OptionSet.of(SwarmLeave.flags, {"force": ["true"]})))
 
 
 def init(request: SwarmInit, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
-    """``swarm init``."""
+    """Describes what ``swarm init`` will do, for the user to confirm."""
     if forces_new_cluster(request):
         return _force_new_cluster(snapshot)
     lines = ("This node becomes the first manager.", "An odd number of managers, 3 or more, tolerates a failure.")
-    return PlanSummary("Start a swarm", (*lines, *_autolock(request.options.flag("autolock"))))
+    return PlanSummary("Initialize a swarm", (*lines, *_autolock(request.options.flag("autolock"))))
 
 
 def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
-    """``swarm init --force-new-cluster``."""
+    """Describes what ``swarm init --force-new-cluster`` will do, for the user to confirm."""
     others = sorted(n.name for n in snapshot.nodes.values() if n.manager is not None and n.id != snapshot.node_id)
     lines = [
-        "This node becomes the only manager of the swarm, and decides alone from then on.",
-        "It keeps services, networks, configs, secrets, labels and tokens as it last knew them. Tasks keep running.",
-        "Changes that only the other managers had heard of are lost.",
+        "This node becomes the only manager of the swarm.",
+        "It keeps its last known services, networks, configs, secrets, labels and tokens. Tasks keep running.",
+        "Changes that only the other managers received are lost.",
     ]
     if others:
-        lines.append(f"{listing(others)} {'is' if len(others) == 1 else 'are'} cut off for good.")
+        lines.append(f"{listing(others)} {'is' if len(others) == 1 else 'are'} permanently dropped from the managers.")
     cautions = ["If the other managers can still be started, start them instead: then nothing is lost."]
-    then = "docker swarm leave --force there, docker node rm here, then :join HOST manager"
+    then = "docker swarm leave --force on each, docker node rm here, :join HOST manager"
     facts = (
         ("others", then),
-        ("workers", "find this manager by themselves"),
-        ("managers", "3 tolerate a failure of one"),
+        ("workers", "reconnect to this manager automatically"),
+        ("managers", "3 are needed to tolerate one failure"),
     )
-    return PlanSummary("Go on with this manager alone", tuple(lines), cautions=tuple(cautions), facts=facts)
+    return PlanSummary("Force a new cluster", tuple(lines), cautions=tuple(cautions), facts=facts)
 
 
 def _autolock(on: bool) -> tuple[str, ...]:
@@ -170,5 +170,5 @@ def _autolock(on: bool) -> tuple[str, ...]:
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """A rotation cannot be undone."""
+    """Returns an ``Undo`` with no command, because rotating a join token, the unlock key or the CA cannot be undone."""
     return Undo(note="none: the engine does not reveal the previous one") if request.options.flag("rotate") else Undo()

@@ -19,7 +19,7 @@ _setting = partial(Flag, section=Section.SWARM)
 
 
 def parse_external_ca(value: str) -> Spec:
-    """The endpoint; ``cacert`` is still the path of a file. Raises ``BadValue``."""
+    """Parses an ``--external-ca`` value. ``cacert`` is left as a file path. Raises ``BadValue``."""
     endpoint: Spec = {}
     options: dict[str, str] = {}
     for field in read_record(value):
@@ -49,7 +49,7 @@ def _read(endpoint: Spec, options: dict[str, str], field: str) -> None:
 
 
 def show_external_ca(endpoint: Any) -> str:
-    """Writes an endpoint as the flag's value."""
+    """Formats an external CA's settings as an ``--external-ca`` value."""
     fields = [f"protocol={endpoint.get('Protocol', 'cfssl')}", f"url={endpoint.get('URL', '')}"]
     if endpoint.get("CACert"):
         fields.append(f"cacert={endpoint['CACert']}")
@@ -67,7 +67,7 @@ _ADDRESSES = (
     _address(
         "advertise-addr",
         types.STRING,
-        "Address that other nodes reach this one at (<ip|interface>[:port])",
+        "Advertised address for other nodes (<ip|interface>[:port])",
         source=Source.ADDRESS,
     ),
     _address(
@@ -189,12 +189,12 @@ class SwarmJoinToken(Request):
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
         if arguments[0] not in ("worker", "manager"):
-            raise refuse(f"unknown role {arguments[0]}", "ROLE", "worker or manager")
+            raise refuse(f"unknown role {arguments[0]}", "ROLE", "use worker or manager")
         return cls(role=arguments[0], options=options)
 
 
 class SwarmUnlock(Request):
-    """``docker swarm unlock``; the key comes from standard input, never from the line."""
+    """``docker swarm unlock``; the key comes from standard input, never from the command line."""
 
 
 class SwarmUnlockKey(Request):
@@ -211,7 +211,7 @@ class SwarmCa(Request):
             _basic(
                 "rotate",
                 types.BOOL,
-                "Rotate the swarm CA; where no certificate or key is given, new ones are generated",
+                "Rotate the swarm CA; if no certificate or key is given, new ones are generated",
             ),
             _basic(
                 "ca-cert",

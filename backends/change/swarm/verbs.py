@@ -1,4 +1,4 @@
-"""The verbs of ``docker swarm``."""
+"""Defines the ``docker swarm`` subcommands: how each is checked, compiled, planned and undone."""
 
 from __future__ import annotations
 
@@ -42,7 +42,9 @@ VERBS = (
         undo=plan.undo_init,
         prints=output.init,
         **_OWN,
-        done=lambda request, _: "goes on with this manager" if plan.forces_new_cluster(request) else "started",
+        done=lambda request, _: (
+            "recreated with this manager only" if plan.forces_new_cluster(request) else "initialized"
+        ),
     ),
     Verb(
         SwarmJoin,

@@ -27,8 +27,8 @@ def _flag(name: str, type: types.ValueType, help: str, *, repeatable: bool = Fal
 CLUSTER = (
     _flag("availability", types.STRING, "Cluster Volume availability"),
     _flag("group", types.STRING, "Cluster Volume group (cluster volumes)"),
-    _flag("limit-bytes", types.BYTES, "Minimum size of the Cluster Volume in bytes"),
-    _flag("required-bytes", types.BYTES, "Maximum size of the Cluster Volume in bytes"),
+    _flag("limit-bytes", types.BYTES, "Maximum size of the Cluster Volume in bytes"),
+    _flag("required-bytes", types.BYTES, "Minimum size of the Cluster Volume in bytes"),
     _flag("scope", types.STRING, "Cluster Volume access scope"),
     _flag("secret", types.MAP, "Cluster Volume secrets", repeatable=True),
     _flag("sharing", types.STRING, "Cluster Volume access sharing"),

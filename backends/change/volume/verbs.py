@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli import value_types as types
-from backends.change.cli.environment import CommandEnvironment, newer
+from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
 from backends.change.diagnostic import Diagnostic, error, warning
@@ -47,7 +47,7 @@ class VolumeCreate(Request):
     )
     argument_fields = ("name",)
     name: str = ""
-    """If empty, the engine generates a name."""
+    """The volume's name; if empty, the engine generates one."""
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -87,9 +87,9 @@ class VolumePrune(Prune):
     def validate(self, snapshot: Snapshot) -> PruneFilter:
         values = self.filters.get("all", ())
         if values and _prunes_named(snapshot):
-            raise refuse("invalid filter 'all'", "filter", "leave it out: this engine prunes named volumes anyway")
+            raise refuse("invalid filter 'all'", "filter", "omit it: this engine prunes named volumes anyway")
         if values and self.options.flag("all"):
-            raise refuse("conflicting options: cannot specify both --all and --filter all=1", "filter", "give one")
+            raise refuse("conflicting options: cannot specify both --all and --filter all=1", "filter", "use only one")
         if values and (len(values) > 1 or values[0] not in (*_TRUE, *_FALSE)):
             raise refuse(f"invalid filter 'all={','.join(values)}'", "filter", "all=true or all=false, once")
         return super().validate(snapshot)
@@ -109,13 +109,13 @@ async def _create(request: VolumeCreate, recorder: Recorder, env: CommandEnviron
 def _check_create(request: VolumeCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     existing = find_volume(snapshot, request.name)
     if request.name and existing is not None and existing.node_id in ("", snapshot.node_id):
-        yield error(f"There is a volume {request.name}{on_node(snapshot)}.", "VOLUME", "another name")
+        yield error(f"Volume {request.name} already exists{on_node(snapshot)}.", "VOLUME", "another name")
 
 
 def _plan_create(request: VolumeCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     if cluster_spec(request.options) is not None:
-        return PlanSummary(f"Create cluster volume {request.name}", ("The swarm asks its CSI driver for it.",))
-    line = "Only tasks on this node find it; on others they get a volume of their own."
+        return PlanSummary(f"Create cluster volume {request.name}", ("The swarm requests it from its CSI driver.",))
+    line = "Only tasks on this node can use it; tasks on other nodes get a separate volume."
     lines = (line,) if on_node(snapshot) else ()
     return PlanSummary(f"Create volume {request.name}{on_node(snapshot)}", lines)
 
@@ -129,11 +129,13 @@ def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckConte
             continue
         running, stopped = container_users(volume, snapshot)
         if running or stopped:
-            message = f"{name} is used by {running or f'{stopped}, stopped'}."
+            message = f"{name} is used by {running or f'{stopped} (stopped)'}."
             yield error(message, "VOLUME", "remove the containers first")
         services = [service.name for service in relations(snapshot).users(volume.key).services]
         if services:
-            yield warning(f"{listing(services)} mounts {name}: the next task here gets an empty one.", "VOLUME")
+            yield warning(
+                f"{listing(services)} mounts {name}: the next task on this node gets an empty volume.", "VOLUME"
+            )
 
 
 def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -144,13 +146,13 @@ def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled |
 def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
     volume = find_volume(snapshot, request.names[0]) if len(request.names) == 1 else None
     if volume is None or (volume.driver == "local" and not volume.options):
-        return Undo(note="none: the data is gone")
+        return Undo(note="none: the data is deleted")
     # Data behind a driver or a mount outlives the volume.
     return Undo(recreate_volume_request(volume), "with the data that its driver kept")
 
 
 def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:
-    """Returns the request that recreates a volume like this one."""
+    """Returns a request that creates a volume with the same settings as ``volume``."""
     flag_values = {
         "driver": [volume.driver],
         "opt": [f"{key}={value}" for key, value in volume.options.items()],
@@ -160,12 +162,14 @@ def recreate_volume_request(volume: Volume, name: str = "") -> VolumeCreate:
 
 
 def _prunes_named(snapshot: Snapshot) -> bool:
-    """Engines before API 1.42 always prune named volumes too."""
-    return newer("1.42", snapshot.engine.api_version if snapshot.engine is not None else "")
+    """Returns whether the engine always prunes named volumes too, as it does before API 1.42."""
+    return requires_newer_api("1.42", snapshot.engine.api_version if snapshot.engine is not None else "")
 
 
 def prune_exemption(volume: Volume) -> str:
-    """Returns why docker never prunes this volume even if unused, as a sentence fragment; otherwise empty."""
+    """Returns the reason why docker never prunes a volume even if it is unused, as a sentence fragment; empty if it can
+    be pruned.
+    """
     if volume.driver != "local":
         return f"its driver is {volume.driver}"
     return "it has driver options" if volume.options else ""
@@ -185,13 +189,13 @@ def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
 
 
 def pruned(request: VolumePrune, snapshot: Snapshot) -> tuple[Volume, ...]:
-    """The volumes that a prune removes."""
+    """Returns the volumes that a prune removes."""
     return tuple(volume for volume in _unused(request, snapshot) if not prune_exemption(volume))
 
 
 def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     removed = pruned(request, snapshot)
-    lines = [f"Removes {volume.name}, and its data." for volume in removed] or ["Nothing to remove."]
+    lines = [f"Removes {volume.name} and its data." for volume in removed] or ["Nothing to remove."]
     lines += [
         f"Keeps {volume.name}: {why}." for volume in _unused(request, snapshot) if (why := prune_exemption(volume))
     ]
@@ -199,8 +203,8 @@ def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | N
     return PlanSummary(title, tuple(lines))
 
 
-#: Settings shared by all volume verbs.
-_COMMON: Mapping[str, Any] = MappingProxyType({"needs": _NEEDS, "alone": True})
+#: Settings shared by all volume subcommands.
+_COMMON: Mapping[str, Any] = MappingProxyType({"needs": _NEEDS, "needs_target_node_only": True})
 
 VERBS = (
     Verb(
@@ -232,11 +236,11 @@ VERBS = (
         "volume prune",
         prunes("volumes", lambda request: {"all": "true"} if request.options.flag("all") else {}),
         _plan_prune,
-        undo=lambda *_: Undo(note="none: the data is gone"),
+        undo=lambda *_: Undo(note="none: the data is deleted"),
         check=check_filters,
         complete=complete,
         steps=delete_each("volumes", lambda *now: (volume.name for volume in pruned(*now))),
-        done=lambda _, compiled: f"clean-up: {len(compiled.writes)} removed",
+        done=lambda _, compiled: f"pruned: {len(compiled.writes)} removed",
         since="1.25",
         **_COMMON,
     ),

@@ -1,1 +1,1 @@
-"""Builders for Engine JSON. They fill in a real engine's fields, so scenarios specify only what matters."""
+"""Builders for Engine API JSON objects. They supply realistic defaults, so scenarios set only the relevant fields."""

@@ -1,4 +1,4 @@
-"""The swarm itself: ``GET /swarm``."""
+"""Builds the swarm object that ``GET /swarm`` returns."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def _root_certificate(since: float, until: float) -> str:
 
 
 def add_cluster(world: World, name: str, *, age: float = 41 * 86400.0, autolock: bool = False) -> Obj:
-    """Turns the world into a swarm whose root certificate expires in 61 days."""
+    """Creates the swarm object of the simulation and returns it. Its root certificate expires in 61 days."""
     trust = _root_certificate(world.now() - age, world.now() + 61 * 86400.0 + 3600)
     swarm: Obj = {
         "ID": swarm_id(f"cluster/{name}"),

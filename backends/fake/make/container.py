@@ -1,4 +1,4 @@
-"""Containers as ``GET /containers/ID/json`` returns them; ``rows`` makes the listing from this."""
+"""Builds simulated containers in the format of ``GET /containers/ID/json``."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from backends.fake.profiles import profile_of
 from backends.fake.world import FakeHost, World
 
 ZERO = "0001-01-01T00:00:00Z"
-#: Variable that each image sets.
+#: Environment variable that every simulated image sets.
 PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -37,8 +37,11 @@ def add_container(
     resources: tuple[int, int] = (0, 0),
     key: str = "",
 ) -> Obj:
-    """Stores a container. ``age`` and ``since`` (of its state) are seconds ago; ``resources`` are
-    (billionths of a core, bytes); ``networks`` are entries made by ``endpoint_json``."""
+    """Adds a simulated container to ``host`` and returns its inspect JSON.
+
+    ``age`` is the seconds since its creation and ``since`` the seconds since its last state change. ``resources`` is
+    (CPU limit in nano-CPUs, memory limit in bytes). The values of ``networks`` come from ``endpoint_json``.
+    """
     key = key or hex_id(f"{host.name}/{name}/{world.next_index()}")
     profile = profile_of(image)
     since = age if since is None else since
@@ -142,7 +145,7 @@ def add_container(
 
 
 def pid_of(key: str) -> int:
-    """Returns a process ID on the machine."""
+    """Returns a simulated host PID, derived from the container ID ``key``."""
     return 1000 + int(key[:6], 16) % 60_000
 
 
@@ -157,7 +160,7 @@ def task_container(
     health: str = "",
     key: str = "",
 ) -> Obj:
-    """Adds the container of a task on the task's machine; also records it in the task's status."""
+    """Adds a task's container on the task's host, and records it in the task's status."""
     service = world.services[task["ServiceID"]]
     host = world.host_of(task["NodeID"])
     if host is None:

@@ -1,4 +1,4 @@
-"""Networks."""
+"""Builders for networks."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ def network_json(
     ingress: bool = False,
     request: Obj | None = None,
 ) -> Obj:
-    """Returns a network's list and inspect JSON, without endpoints and peers.
+    """Returns a network's Engine API JSON, without endpoints and peers.
 
-    ``request`` supplies additional fields: more subnets, IPv6, IPAM.
+    ``request`` is the body of the create request, which supplies further subnets and the IPv6 and IPAM settings.
     """
     request = request or {}
     more = [dict(one) for one in ((request.get("IPAM") or {}).get("Config") or [])[1:]]
@@ -103,7 +103,10 @@ def add_network(
 
 
 def allocate_balancer(world: World, network_id: str, node: str) -> None:
-    """Allocates an overlay's load balancer address on a node. Nodes with a task on it need one; for ingress, all do."""
+    """Allocates an overlay's load balancer address on a node.
+
+    Every node with a task on the overlay needs one; for ingress, all nodes do.
+    """
     if node and world.networks[network_id]["Driver"] == "overlay" and (network_id, node) not in world.balancers:
         address = world.address(network_id)
         if address:
@@ -122,7 +125,7 @@ def add_local_network(
     labels: dict[str, str] | None = None,
     internal: bool = False,
 ) -> str:
-    """Adds a network of one machine and returns its ID."""
+    """Adds a host-local network and returns its ID."""
     key = hex_id(f"{host.name}/network/{name}")
     base = subnet.partition("/")[0].rpartition(".")[0]
     host.networks[key] = network_json(

@@ -1,4 +1,4 @@
-"""Nodes, and the info of their engines."""
+"""Builders for nodes and their engines' info."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def add_node(
     info: dict[str, Any] | None = None,
     key: str = "",
 ) -> FakeHost:
-    """Adds a node and its machine to the world."""
+    """Adds a swarm node to the simulation and returns the node's host."""
     node_id = key or swarm_id(f"node/{hostname}")
     manager = role == "manager"
     node: Obj = {
@@ -71,7 +71,7 @@ def add_node(
 
 
 def engine_version(host: FakeHost) -> Obj:
-    """Returns ``GET /version``."""
+    """Returns the response to ``GET /version``."""
     details = {"ApiVersion": host.api, "MinAPIVersion": "1.24", "Os": "linux", "Arch": "amd64"}
     details |= {"KernelVersion": host.info.get("KernelVersion", "6.1.0-28-amd64"), "GitCommit": "f8215cc"}
     return {
@@ -90,7 +90,7 @@ def engine_version(host: FakeHost) -> Obj:
 
 
 def engine_info(world: World, host: FakeHost) -> Obj:
-    """Returns ``GET /info``."""
+    """Returns the response to ``GET /info``."""
     states = [c["State"]["Status"] for c in host.containers.values()]
     running, paused = states.count("running"), states.count("paused")
     info: Obj = {

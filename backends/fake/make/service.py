@@ -1,4 +1,4 @@
-"""Services: specs as the CLI writes them, and the objects around them."""
+"""Builders for services, their specs (as the CLI writes them) and related objects."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ SECOND = 1_000_000_000
 
 
 def port(published: int, target: int, mode: str = "ingress", protocol: str = "tcp") -> Obj:
-    """Returns a published port."""
     return {"Protocol": protocol, "TargetPort": target, "PublishedPort": published, "PublishMode": mode}
 
 
@@ -62,8 +61,10 @@ def spec(
     log_driver: str = "",
     **container: Any,
 ) -> Obj:
-    """Returns a service spec. ``limits`` and ``reserves`` are (cores, MiB); other keywords go into the
-    ContainerSpec."""
+    """Returns a service spec.
+
+    ``limits`` and ``reserves`` are (CPU cores, memory in MiB). Extra keyword arguments go into the ``ContainerSpec``.
+    """
     stack_labels = {"com.docker.stack.namespace": stack} if stack else {}
     image_label = {"com.docker.stack.image": image.partition("@")[0]} if stack else {}
     container_spec: Obj = {
@@ -126,7 +127,10 @@ def _amount(amount: tuple[float, int]) -> Obj:
 def add_service(
     world: World, service_spec: Obj, *, age: float = 0.0, updated: float | None = None, key: str = ""
 ) -> Obj:
-    """Adds a service with virtual IPs and published ports but no tasks. Times are in seconds ago."""
+    """Adds a service with virtual IPs and published ports but no tasks.
+
+    ``age`` and ``updated`` are the seconds since its creation and its last update.
+    """
     key = key or swarm_id(f"service/{service_spec['Name']}/{len(world.services)}")
     service: Obj = {
         "ID": key,
@@ -143,7 +147,7 @@ def add_service(
 
 
 def refresh_endpoint(world: World, service: Obj) -> None:
-    """Allocates the addresses and port numbers of a service's spec, keeping those it has."""
+    """Updates a service's ``Endpoint`` from its spec, allocating published ports and missing virtual IPs."""
     service_spec = service["Spec"]
     endpoint_spec = service_spec.get("EndpointSpec") or {}
     old = {v["NetworkID"]: v for v in service["Endpoint"].get("VirtualIPs") or ()}
@@ -174,12 +178,12 @@ def refresh_endpoint(world: World, service: Obj) -> None:
 
 
 def service_networks(service_spec: Obj) -> list[Obj]:
-    """Returns the networks of a spec, from the newer field or the older one."""
+    """Returns a service spec's ``TaskTemplate.Networks``, or else its deprecated top-level ``Networks``."""
     return list(service_spec["TaskTemplate"].get("Networks") or service_spec.get("Networks") or ())
 
 
 def published(world: World) -> dict[int, Obj]:
-    """Returns the ingress ports in use, with the service that has each."""
+    """Maps each ingress port in use to its service."""
     return {
         p["PublishedPort"]: s
         for s in world.services.values()

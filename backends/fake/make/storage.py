@@ -1,4 +1,4 @@
-"""Volumes, images, configs and secrets."""
+"""Builders for volumes, images, configs and secrets."""
 
 from __future__ import annotations
 
@@ -21,7 +21,6 @@ def add_volume(
     options: dict[str, str] | None = None,
     driver: str = "local",
 ) -> Obj:
-    """Adds a volume to one machine."""
     volume: Obj = {
         "CreatedAt": world.stamp(age).partition(".")[0] + "Z",
         "Driver": driver,
@@ -37,13 +36,16 @@ def add_volume(
 
 
 def registry_digest(tag: str) -> str:
-    """Returns the registry's digest for a tag. For ``latest`` it is newer than the one on the hosts."""
+    """Returns the simulated registry's digest for an image tag.
+
+    For ``:latest``, it differs from the digest of the hosts' local image, to simulate an available update.
+    """
     newer = "/newer" if tag.endswith(":latest") else ""
     return f"sha256:{hex_id(f'digest/{tag}{newer}')}"
 
 
 def add_image(world: World, host: FakeHost, tag: str, *, mebibytes: int = 120, age: float = 60 * 86400.0) -> Obj:
-    """Adds an image to one machine; an empty tag makes a dangling one."""
+    """Adds an image to one host; an empty tag creates a dangling image."""
     key = "sha256:" + hex_id(f"image/{tag or len(host.images)}")
     repository = tag.rpartition(":")[0]
     image: Obj = {
@@ -65,14 +67,13 @@ def add_image(world: World, host: FakeHost, tag: str, *, mebibytes: int = 120, a
 def add_config(
     world: World, name: str, data: str, *, stack: str = "", age: float = 0.0, labels: dict[str, str] | None = None
 ) -> Obj:
-    """Adds a config to the swarm."""
     return _add_stored(world, "config", name, stack, age, labels, {"Data": base64.b64encode(data.encode()).decode()})
 
 
 def add_secret(
     world: World, name: str, *, stack: str = "", age: float = 0.0, labels: dict[str, str] | None = None
 ) -> Obj:
-    """Adds a secret to the swarm; like the engine, it never returns its data."""
+    """Adds a secret to the swarm. As in the real engine, its data is never returned."""
     return _add_stored(world, "secret", name, stack, age, labels, {})
 
 
@@ -97,7 +98,7 @@ def _add_stored(
 
 
 def config_ref(config: Obj, path: str) -> Obj:
-    """Returns a service's reference to a config."""
+    """Returns the entry of a service spec's ``Configs`` that mounts ``config`` at ``path``."""
     return {
         "File": {"Name": path, "UID": "0", "GID": "0", "Mode": 292},
         "ConfigID": config["ID"],
@@ -106,7 +107,7 @@ def config_ref(config: Obj, path: str) -> Obj:
 
 
 def secret_ref(secret: Obj, name: str = "") -> Obj:
-    """Returns a service's reference to a secret; ``name`` is its file under /run/secrets."""
+    """Returns the entry of a service spec's ``Secrets`` that mounts ``secret`` as ``/run/secrets/<name>``."""
     return {
         "File": {"Name": name or secret["Spec"]["Name"], "UID": "0", "GID": "0", "Mode": 292},
         "SecretID": secret["ID"],
@@ -115,5 +116,5 @@ def secret_ref(secret: Obj, name: str = "") -> Obj:
 
 
 def volume_mount(name: str, target: str) -> Obj:
-    """Returns the mount of a volume in a service spec."""
+    """Returns the entry of a service spec's ``Mounts`` that mounts the volume ``name`` at ``target``."""
     return {"Type": "volume", "Source": name, "Target": target}

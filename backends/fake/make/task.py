@@ -1,4 +1,4 @@
-"""Tasks: the slots of a service, and swarmkit's records of each."""
+"""Builders for the Engine API JSON of swarm tasks."""
 
 from __future__ import annotations
 
@@ -43,9 +43,10 @@ def add_task(
     addresses: dict[str, str] | None = None,
     key: str = "",
 ) -> Obj:
-    """Adds a task; ``node`` is a host name, ``addresses`` sets some by network ID, times are seconds ago.
+    """Adds a task of ``service`` to the simulation and returns it.
 
-    ``slot`` 0 is a task of a global service.
+    ``node`` is a hostname, and ``addresses`` maps network IDs to fixed IP addresses. ``age`` and ``since`` are the
+    seconds since the task's creation and its last state change. ``slot`` is 0 for a task of a global service.
     """
     key = key or world.new_id(f"task/{service['Spec']['Name']}/{slot}")
     host = world.hosts.get(node)
@@ -73,7 +74,10 @@ def add_task(
 
 
 def attach(world: World, service: Obj, node: str, fixed: dict[str, str]) -> list[Obj]:
-    """Allocates addresses for a new task on all networks of its service."""
+    """Allocates a new task's IP addresses and returns its ``NetworksAttachments``.
+
+    ``fixed`` maps network IDs to requested addresses.
+    """
     service_spec = service["Spec"]
     targets = [n["Target"] for n in service_networks(service_spec)]
     if any(p.get("PublishMode") == "ingress" for p in service["Endpoint"].get("Ports") or ()):
@@ -91,7 +95,7 @@ def attach(world: World, service: Obj, node: str, fixed: dict[str, str]) -> list
 
 
 def network_of_task(network: Obj) -> Obj:
-    """Returns a network as swarmkit writes it into a task's attachment."""
+    """Converts a network's inspect JSON to the format used in a task's ``NetworksAttachments``."""
     return {
         "ID": network["Id"],
         "CreatedAt": network["Created"],
@@ -108,7 +112,7 @@ def network_of_task(network: Obj) -> Obj:
 
 
 def task_name(world: World, task: Obj) -> str:
-    """Returns ``SERVICE.SLOT.ID``; global services use the node ID instead of the slot."""
+    """Returns a task's name, ``SERVICE.SLOT.ID``; global services use the node ID instead of the slot."""
     service = world.services.get(task["ServiceID"])
     name = service["Spec"]["Name"] if service else "gone"
     return f"{name}.{task.get('Slot') or task.get('NodeID', '')}.{task['ID']}"
@@ -117,7 +121,7 @@ def task_name(world: World, task: Obj) -> str:
 def set_state(
     world: World, task: Obj, state: str, *, error: str = "", message: str = "", exit_code: int | None = None
 ) -> None:
-    """Moves a task into a state now."""
+    """Sets a task's state, timestamped with the current time."""
     status = task["Status"]
     status["Timestamp"] = world.stamp()
     status["State"] = state

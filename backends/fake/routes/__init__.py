@@ -1,1 +1,1 @@
-"""Handlers of the Engine API by group; importing a module registers them."""
+"""Request handlers of the simulated Engine API. Importing a module registers its handlers."""

@@ -1,4 +1,4 @@
-"""Files of containers as tar streams: ``/containers/{id}/archive``."""
+"""Handlers for ``/containers/{id}/archive``, which copies files to and from a container as tar streams."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _resolve_path(api: Api, request: HttpRequest, ref: str) -> tuple[Files, str]
 
 @route("GET", "/containers/{id}/archive")
 def read(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Packs a file or folder; ``HEAD`` only describes it."""
+    """Returns a file or directory as a tar archive; ``HEAD`` returns only its metadata."""
     files, path = _resolve_path(api, request, ref)
     name = posixpath.basename(path) or "/"
     changed = files.changed.get(path, api.world.now() - 86_400 * 9)
@@ -58,7 +58,7 @@ def read(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("PUT", "/containers/{id}/archive")
 def write(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Unpacks a tar stream in a folder."""
+    """Extracts the uploaded tar archive into a directory of the container."""
     files, path = _resolve_path(api, request, ref)
     if not files.is_directory(path):
         raise HttpError(400, "extraction point is not a directory")

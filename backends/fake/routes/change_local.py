@@ -75,7 +75,7 @@ async def wait(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/containers/{id}/update")
 def update(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Sets the given limits; like the engine, treats empty values as unchanged."""
+    """Updates a container's resource limits and restart policy. As in Docker, empty values mean unchanged."""
     container, body = api.world.find_container(api.host, ref), request.json()
     policy = body.pop("RestartPolicy", None) or {}
     container["HostConfig"].update({name: value for name, value in body.items() if value})
@@ -113,7 +113,7 @@ def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/networks/create")
 def create_network(api: Api, request: HttpRequest) -> HttpResponse:
-    """Creates a network on this machine, or in the swarm for an overlay."""
+    """Creates a local network on this host, or a swarm network if the driver is overlay or the scope is swarm."""
     body = request.json()
     name, driver = body.get("Name", ""), body.get("Driver") or "bridge"
     world, host = api.world, api.host
@@ -211,7 +211,7 @@ def connect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/networks/{id}/disconnect")
 def disconnect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Disconnects a container; with ``Force`` also a stale endpoint of a removed one."""
+    """Disconnects a container. With ``Force``, also removes the stale endpoint of a removed container."""
     body = request.json()
     network = api.world.find_network(api.host, ref)
     name = str(body.get("Container", ""))
@@ -227,7 +227,7 @@ def disconnect(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/networks/prune")
 def prune_networks(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes networks without services and running containers: stopped ones do not count here."""
+    """Removes networks that no service or running container uses. Stopped containers are ignored."""
     world, host = api.world, api.host
     removed = []
     for network in [*host.networks.values(), *world.networks.values()]:
@@ -267,7 +267,7 @@ def remove_volume(api: Api, request: HttpRequest, name: str) -> HttpResponse:
 
 @route("POST", "/volumes/prune")
 def prune_volumes(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes volumes that no container has; without the filter ``all`` only anonymous ones."""
+    """Removes volumes that no container uses; only anonymous ones unless the ``all`` filter is set."""
     every = "all" in request.filters()
     used = {m.get("Name") for c in api.host.containers.values() for m in c["Mounts"]}
     removed = [

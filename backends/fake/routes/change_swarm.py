@@ -23,7 +23,7 @@ def create_service(api: Api, request: HttpRequest) -> HttpResponse:
 
 
 def _resolve_networks(api: Api, spec: dict[str, object]) -> None:
-    """Replaces names of networks by IDs, as the engine stores them."""
+    """Replaces the network names in a service spec with IDs, as the engine does."""
     task = spec.get("TaskTemplate")
     for entry in (task.get("Networks") if isinstance(task, dict) else None) or ():
         network = next((n for n in api.world.networks.values() if entry["Target"] in (n["Id"], n["Name"])), None)
@@ -35,7 +35,7 @@ def _resolve_networks(api: Api, spec: dict[str, object]) -> None:
 
 @route("POST", "/services/{id}/update", manager=True)
 def update_service(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Changes a service's spec, or restores the previous one."""
+    """Replaces a service's spec, or rolls the service back if ``rollback=previous`` is set."""
     service = api.world.find("service", ref)
     cluster.check_version(service, request.query.get("version", ""))
     if request.query.get("rollback") == "previous":
@@ -114,7 +114,7 @@ def _register_routes(kind: str) -> None:
 
     @route("POST", f"/{kind}s/{{id}}/update", manager=True)
     def relabel(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-        """Changes labels; the content cannot be changed."""
+        """Updates the labels of a config or secret; its data cannot be changed."""
         stored, spec = api.world.find(kind, ref), request.json()
         data = spec.get("Data")
         if data and kind == "config" and data != stored["Spec"].get("Data"):

@@ -9,7 +9,7 @@ from backends.fake.http import HttpError, HttpRequest, HttpResponse, json_respon
 
 @route("GET", "/_fake/counters")
 def counters(api: Api, request: HttpRequest) -> HttpResponse:
-    """Returns requests and bytes by path since the start or the last reset."""
+    """Returns request and byte counts by path since startup or the last reset."""
     return json_response({"requests": api.counters.requests, "bytes": api.counters.bytes})
 
 
@@ -21,27 +21,27 @@ def reset(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/_fake/rate")
 def rate(api: Api, request: HttpRequest) -> HttpResponse:
-    """Sets the events per second of a synthetic world: ``?r=``."""
+    """Sets the event rate of the synthetic scenario to ``?r=`` events per second."""
     api.world.event_rate = float(request.query.get("r", "0"))
     return HttpResponse(204)
 
 
 @route("POST", "/_fake/flood")
 def flood(api: Api, request: HttpRequest) -> HttpResponse:
-    """Sets the lines per second of followed logs: ``?lines=``; 0 is their normal rate."""
+    """Floods every followed log stream with ``?lines=`` lines per second; 0 restores the normal rate."""
     api.flood.rate = float(request.query.get("lines", "0"))
     return HttpResponse(204)
 
 
 @route("GET", "/_fake/flood")
 def flooded(api: Api, request: HttpRequest) -> HttpResponse:
-    """Returns how many lines a flood has sent so far."""
+    """Returns the number of log lines sent so far as a result of ``POST /_fake/flood``."""
     return json_response(api.flood.sent)
 
 
 @route("POST", "/_fake/flip")
 def flip(api: Api, request: HttpRequest) -> HttpResponse:
-    """Starts or stops a container (``?container=``), to measure how long the screen takes to show it."""
+    """Toggles a container (``?container=``) between running and stopped, for measuring UI latency."""
     container = api.world.find_container(api.host, request.query.get("container", ""))
     if container["State"]["Running"]:
         container_ops.die(api.world, api.host, container, 0)

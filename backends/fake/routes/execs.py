@@ -1,4 +1,4 @@
-"""Commands in containers: ``exec`` create, start (hijacked), resize, inspect."""
+"""Handlers for ``docker exec``: creating, starting, resizing and inspecting an exec instance."""
 
 from __future__ import annotations
 
@@ -15,6 +15,9 @@ from backends.fake.profiles import profile_of
 from backends.fake.shell.commands import COMMANDS, ShellState
 from backends.fake.shell.files import Files
 from backends.fake.shell.shell import Exit, Shell
+
+#: An exec with this variable simulates a debug shell: the node's programs in the container's network namespace.
+NODE_TOOLS = "DNET_NODE_TOOLS=1"
 
 
 @dataclass(eq=False)
@@ -37,7 +40,7 @@ class Execution:
     task: asyncio.Task[int] | None = None
 
     def end(self, code: int) -> None:
-        """Ends it, for example with its container."""
+        """Ends the exec with an exit code, for example when its container stops."""
         if self.running:
             self.running = False
             self.exit_code = code
@@ -45,7 +48,7 @@ class Execution:
                 self.task.cancel()
 
     def json(self) -> Obj:
-        """Returns ``GET /exec/ID/json``."""
+        """Returns the response to ``GET /exec/ID/json``."""
         return {
             "ID": self.id,
             "Running": self.running,
@@ -68,7 +71,10 @@ class Execution:
 
 
 class Pipe:
-    """Hijacked connection as a shell's terminal: frames its output without a tty."""
+    """Input and output of an exec's simulated shell, over a hijacked HTTP connection.
+
+    Implements the ``Terminal`` protocol. Without a TTY, output is sent in Docker's multiplexed stream format.
+    """
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, tty: bool, head: bytes) -> None:
         self._reader = reader
@@ -83,7 +89,7 @@ class Pipe:
             self._out.append(data if self._tty else struct.pack(">BxxxL", 1, len(data)) + data)
 
     async def flush(self) -> None:
-        """Sends the output; waits while the other side is not reading."""
+        """Sends the queued output, waiting if the client is slow to read it."""
         if self._out:
             self._writer.write(b"".join(self._out))
             self._out.clear()
@@ -96,7 +102,7 @@ class Pipe:
 
 
 def refusal(execution: Execution, shells: tuple[str, ...], api_version: str) -> tuple[int, str] | None:
-    """Returns (exit code, the runtime's message) if the program is not in the image."""
+    """Returns (exit code, error message) if the exec's program does not exist in the image, else ``None``."""
     program = execution.argv[0] if execution.argv else ""
     name = program.rpartition("/")[2]
     # an image without any shell has no other tools either
@@ -112,7 +118,7 @@ def refusal(execution: Execution, shells: tuple[str, ...], api_version: str) -> 
 
 
 def files_of(api: Api, container: Obj) -> Files:
-    """Returns the container's files, shared by all its execs."""
+    """Returns a container's simulated file system, which all its execs share."""
     by_container = api.host.info.setdefault("_files", {})
     if container["Id"] not in by_container:
         endpoints = container["NetworkSettings"]["Networks"].values()
@@ -122,9 +128,19 @@ def files_of(api: Api, container: Obj) -> Files:
     return files
 
 
+def _with_node_tools(container: Obj) -> Obj:
+    """Returns a copy of ``container`` that keeps its networks but has a Debian host's files and processes.
+
+    This simulates a debug shell that runs the node's programs in the container's network namespace.
+    """
+    config = {**container["Config"], "Image": "debian", "Env": [], "WorkingDir": ""}
+    return container | {"Id": f"{container['Id']}/node", "Config": config, "Mounts": [], "Path": "init", "Args": []}
+
+
 async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int:
     """Runs an exec to completion and returns its exit code."""
-    profile = profile_of(container["Config"]["Image"])
+    seen = _with_node_tools(container) if NODE_TOOLS in execution.env else container
+    profile = profile_of(seen["Config"]["Image"])
     refused = refusal(execution, profile.shells, api.host.api)
     if refused is not None:
         pipe.write(refused[1].encode() + b"\r\n")
@@ -134,11 +150,11 @@ async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int
     if name == "nc":
         return await _page(pipe, container["Config"]["Hostname"])
     if name == "dd":
-        return await _dd(pipe, files_of(api, container), execution)
+        return await _dd(pipe, files_of(api, seen), execution)
     index = endpoint_index(api.world)
     session = ShellState(
-        container,
-        files_of(api, container),
+        seen,
+        files_of(api, seen),
         name=name if name in profile.shells else "sh",
         tty=execution.tty,
         user=execution.user,
@@ -166,7 +182,7 @@ async def run(api: Api, execution: Execution, container: Obj, pipe: Pipe) -> int
 
 
 async def _dd(pipe: Pipe, files: Files, execution: Execution) -> int:
-    """Writes the input to the file of ``of=``; without input it changes nothing."""
+    """Simulates ``dd``: writes the input to the ``of=`` file. Empty input changes nothing."""
     received = b""
     while execution.stdin and (data := await pipe.read()):
         received += data
@@ -178,7 +194,7 @@ async def _dd(pipe: Pipe, files: Files, execution: Execution) -> int:
 
 
 async def _page(pipe: Pipe, name: str) -> int:
-    """Serves one HTTP request, simulating the container's port."""
+    """Answers one HTTP request with a dummy page, to simulate ``nc`` connecting to a port of the container."""
     received = b""
     while b"\r\n\r\n" not in received and (data := await pipe.read()):
         received += data
@@ -191,7 +207,7 @@ async def _page(pipe: Pipe, name: str) -> int:
 
 @route("POST", "/containers/{id}/exec")
 def create(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Creates an exec. Raises ``HttpError`` 409 where the container does not run."""
+    """Creates an exec. Raises ``HttpError`` 409 if the container is not running."""
     container = api.world.find_container(api.host, ref)
     _require_running(container)
     body = request.json()
@@ -232,7 +248,7 @@ def _find(api: Api, ref: str) -> Execution:
 
 @route("POST", "/exec/{id}/start")
 def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
-    """Starts an exec on the request's connection, which then carries raw bytes."""
+    """Starts an exec and hijacks the HTTP connection for its input and output."""
     execution = _find(api, ref)
     body = request.json()
     container = api.world.find_container(api.host, execution.container_id)
@@ -254,8 +270,8 @@ def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
         pipe = Pipe(reader, writer, tty=execution.tty, head=response_head)
         execution.running = True
         execution.pid = 60_000 + len(api.host.execs)
-        what = " ".join(execution.argv)
-        api.world.emit_container(api.host, container, f"exec_start: {what}", execID=execution.id)
+        command = " ".join(execution.argv)
+        api.world.emit_container(api.host, container, f"exec_start: {command}", execID=execution.id)
         code = 137
         try:
             execution.task = asyncio.ensure_future(run(api, execution, container, pipe))
@@ -278,7 +294,7 @@ def start(api: Api, request: HttpRequest, ref: str) -> Hijack:
 
 @route("POST", "/exec/{id}/resize")
 def resize(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Sets the window size: ``?w=&h=``."""
+    """Resizes an exec's TTY to the ``w`` columns and ``h`` rows given in the query."""
     execution = _find(api, ref)
     if not execution.running:
         raise HttpError(409, f"cannot resize a stopped exec: {execution.id}")

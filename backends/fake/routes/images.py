@@ -11,13 +11,13 @@ from backends.fake.http import HttpError, HttpRequest, HttpResponse, Stream, jso
 from backends.fake.make.storage import add_image, registry_digest
 from backends.fake.world import FakeHost
 
-#: Layers of a pulled image in MiB, and the seconds between two lines about them.
+#: Sizes of a pulled image's layers in MiB, and the seconds between two progress messages.
 _LAYERS, _PACE = (31, 4, 1, 12), 0.05
 
 
 @route("POST", "/images/create")
 def pull(api: Api, request: HttpRequest) -> Stream:
-    """Pulls an image; names with ``nosuch`` are in no registry."""
+    """Simulates an image pull and streams its progress. Image names that contain ``nosuch`` return 404."""
     name, tag = request.query.get("fromImage", ""), request.query.get("tag", "latest")
     name = name.removeprefix("docker.io/").removeprefix("library/")
     if "nosuch" in name:
@@ -62,7 +62,7 @@ def tag(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("DELETE", "/images/{image}")
 def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Removes a tag. Removing the last tag, or by ID, deletes the image."""
+    """Untags an image. The image is deleted if that was its last tag, or if ``ref`` is an ID."""
     image = _find(api.host, ref)
     tag = next((tag for tag in image["RepoTags"] if tag in (ref, f"{ref}:latest")), "")
     if tag and len(image["RepoTags"]) > 1:
@@ -86,7 +86,7 @@ def remove(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("POST", "/images/prune")
 def prune(api: Api, request: HttpRequest) -> HttpResponse:
-    """Removes images that no container has; without ``dangling=false`` only those without a tag."""
+    """Removes images that no container uses; only untagged ones unless ``dangling=false`` is set."""
     every = "false" in request.filters().get("dangling", ())
     used = {c["Image"] for c in api.host.containers.values()}
     removed = [i for i in api.host.images.values() if i["Id"] not in used and (every or not i["RepoTags"])]
@@ -105,7 +105,7 @@ def prune_builds(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("POST", "/auth")
 def login(api: Api, request: HttpRequest) -> HttpResponse:
-    """Always refuses, so that trying the demo stores no credentials."""
+    """Rejects every login, so that the demo never causes credentials to be stored."""
     raise HttpError(401, "unauthorized: the simulated registries need no login")
 
 

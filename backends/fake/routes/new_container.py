@@ -1,4 +1,4 @@
-"""``POST /containers/create`` on one machine."""
+"""Handler for ``POST /containers/create`` in the simulated engine."""
 
 from __future__ import annotations
 

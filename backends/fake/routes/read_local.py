@@ -71,7 +71,7 @@ def changes(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/networks")
 def networks(api: Api, request: HttpRequest) -> HttpResponse:
-    """Lists networks of this machine and, on a node of a swarm, those of the swarm that it knows."""
+    """Lists the host's local networks and, on a swarm node, the swarm networks known to that node."""
     world, host = api.world, api.host
     visible = [*host.networks.values(), *_swarm_networks(api)]
     fits = matcher(request.filters(), network_tests())
@@ -79,8 +79,10 @@ def networks(api: Api, request: HttpRequest) -> HttpResponse:
 
 
 def _swarm_networks(api: Api) -> list[dict[str, object]]:
-    """Returns the swarm networks that this node knows: all on a manager; on a worker those of its own tasks, and
-    ingress."""
+    """Returns the swarm networks known to this node.
+
+    A manager knows all of them; a worker knows only ingress and the networks of its own tasks.
+    """
     world, host = api.world, api.host
     node = world.nodes.get(host.node_id)
     if node is None:
@@ -135,7 +137,7 @@ def images(api: Api, request: HttpRequest) -> HttpResponse:
 
 @route("GET", "/images/{image}/history")
 def history(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
-    """Returns the steps of a fictitious Dockerfile."""
+    """Returns a made-up layer history for an image."""
     obj = _image(api, ref)
     steps = (('CMD ["serve"]', 0.0), ("COPY app /app", 0.2), ("RUN install packages", 0.5), ("ADD rootfs.tar /", 0.3))
     layers = [
@@ -163,7 +165,7 @@ def _image(api: Api, ref: str) -> Obj:
 
 @route("GET", "/_ping")
 def ping(api: Api, request: HttpRequest) -> HttpResponse:
-    """Returns ``OK``; the server adds the API version header to every response."""
+    """Handles ``GET /_ping``: responds with ``OK``, and with the node's swarm role in the ``Swarm`` header."""
     node = api.world.nodes.get(api.host.node_id)
     state = "inactive" if node is None else f"active/{node['Spec']['Role']}"
     headers = {"Builder-Version": "2", "Cache-Control": "no-cache, no-store, must-revalidate", "Swarm": state}

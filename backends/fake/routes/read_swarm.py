@@ -61,7 +61,7 @@ def service(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/tasks", manager=True)
 def tasks(api: Api, request: HttpRequest) -> HttpResponse:
-    """Lists tasks, past ones too; raises ``HttpError`` 404 for an unknown service or node."""
+    """Lists tasks, including past ones. Raises ``HttpError`` 404 for an unknown service or node."""
     world = api.world
     filters = dict(request.filters())
     tests = task_tests(world)
@@ -86,7 +86,7 @@ def task(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
 
 @route("GET", "/distribution/{image}/json")
 def distribution(api: Api, request: HttpRequest, image: str) -> HttpResponse:
-    """Queries the simulated registry, which has every image except ``nosuch``."""
+    """Returns an image's manifest digest from the simulated registry. Names that contain ``nosuch`` return 404."""
     if "nosuch" in image:
         raise HttpError(404, f"manifest unknown: {image}")
     return json_response(

@@ -50,7 +50,7 @@ def _lines(filters: Filters, batch: list[Obj], until: int | None) -> bytes:
 
 @route("GET", "/containers/{id}/logs")
 def container_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
-    """Streams the log of one container, in frames unless it has a terminal."""
+    """Streams a container's log, multiplexed unless the container has a TTY."""
     container = api.world.find_container(api.host, ref)
     if not logstream.readable(container):
         raise HttpError(501, "configured logging driver does not support reading")
@@ -59,7 +59,7 @@ def container_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
 
 @route("GET", "/services/{id}/logs", manager=True)
 def service_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
-    """Streams the logs of all tasks of a service, as they come in."""
+    """Streams the merged logs of all tasks of a service."""
     service = api.world.find("service", ref)
     return _swarm_logs(api, request, lambda: api.world.tasks_of(service["ID"]), service["Spec"]["TaskTemplate"])
 
@@ -78,7 +78,7 @@ def _swarm_logs(api: Api, request: HttpRequest, tasks: Callable[[], list[Obj]], 
 
 @route("GET", "/containers/{id}/stats")
 def stats(api: Api, request: HttpRequest, ref: str) -> Stream | HttpResponse:
-    """Streams a container's resource usage, once a second or once."""
+    """Streams a container's resource usage every second, or returns a single sample."""
     container = api.world.find_container(api.host, ref)
     if request.flag("stream", default=True):
         return Stream(_stats(api, container))

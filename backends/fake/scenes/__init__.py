@@ -1,1 +1,1 @@
-"""Contents of each scenario."""
+"""The nodes, services and other objects of each simulation scenario."""

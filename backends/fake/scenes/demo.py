@@ -1,4 +1,4 @@
-"""The demo swarm at 14:32:07, with its event history."""
+"""Builds the demo scenario: a simulated swarm and its last half hour of events."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from backends.wire import rfc3339
 
 
 def scene(world: World, *, live: bool) -> Scene:
-    """Creates the demo world; with ``live`` it keeps changing."""
+    """Builds the demo scenario. With ``live``, simulated activity keeps changing it."""
     add_infrastructure(world)
     add_services(world)
     populate(world)
@@ -27,7 +27,7 @@ def scene(world: World, *, live: bool) -> Scene:
 
 
 def _history(world: World) -> None:
-    """Adds the last half hour of events to the engines' replay buffers. Times are seconds before 14:32:07."""
+    """Adds the demo's last half hour of Docker events to the simulated engines, for ``GET /events?since=``."""
 
     def node(ago: float, name: str, **attributes: str) -> None:
         world.emit_past("node", "update", world.hosts[name].node_id, ago, {"name": name, **_dotted(attributes)})

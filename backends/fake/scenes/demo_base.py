@@ -18,7 +18,7 @@ _WEAVE = (("Network", "weave"),)
 
 
 def add_infrastructure(world: World) -> None:
-    """Adds machines, networks and stored objects, without any service."""
+    """Adds hosts, networks, configs, secrets and volumes, but no services."""
     add_cluster(world, "demo", autolock=True)
     assert world.cluster is not None
     world.cluster["ID"] = swarm_id("cluster/demo", "n5t0c3yd8pq2e6hs")

@@ -25,7 +25,7 @@ _DIGESTS = {
 
 
 def pinned(image: str) -> str:
-    """Returns an image with its digest, as the CLI stores it."""
+    """Returns the image reference pinned to a simulated digest: ``name:tag@sha256:…``."""
     return f"{image}@sha256:{hex_id(f'digest/{image}', _DIGESTS.get(image, ''))}"
 
 
@@ -42,7 +42,7 @@ def _secret(world: World, name: str) -> Obj:
 
 
 def add_services(world: World) -> None:
-    """Adds all services, without tasks."""
+    """Adds the demo's services, without their tasks."""
     _standalone(world)
     _edge(world)
     _observe(world)
@@ -50,7 +50,7 @@ def add_services(world: World) -> None:
 
 
 def _record_update(world: World, service: Obj, ago: float, took: float, image: str = "") -> None:
-    """Records a completed update from another image, ``ago`` seconds ago."""
+    """Marks a service as updated ``ago`` seconds ago. ``image``, if given, is its previous image."""
     service["UpdateStatus"] = {
         "State": "completed",
         "StartedAt": world.stamp(ago + took),

@@ -1,4 +1,4 @@
-"""Tasks and containers of the demo at 14:32:07, past ones included."""
+"""The current and past tasks and containers that exist when the demo starts."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.fake.scenes.demo_base import DAY, HOUR, MINUTE, WORKER_5_DOWN
 from backends.fake.scenes.demo_services import NO_NODE, NO_SUCH_HOST, PERMISSION_DENIED
 from backends.fake.world import World
 
-#: (service, slot, node, age, head of the task's ID) of running tasks. Slot 0 is global.
+#: (service, slot, node, age, prefix of the task ID) of running tasks. Slot 0 marks a global service's task.
 _RUNNING: list[tuple[str, int, str, float, str]] = [
     ("mysql", 1, "worker-1", 12 * DAY, ""),
     ("webapp1", 1, "manager-1", 2 * DAY, ""),
@@ -115,7 +115,10 @@ def populate(world: World) -> None:
 
 
 def _keep_to_metrics(world: World, task: Obj) -> None:
-    """Detaches a lost task from all networks but observe_metrics, to get the demo's intended address counts."""
+    """Detaches a task on ``worker-5``, the demo's failed node, from every network except ``observe_metrics``.
+
+    This frees addresses, so that each demo network has the intended number in use.
+    """
     metrics = next(key for key, n in world.networks.items() if n["Name"] == "observe_metrics")
     task["NetworksAttachments"] = [a for a in task["NetworksAttachments"] if a["Network"]["ID"] == metrics]
     for network, host in list(world.balancers):
@@ -236,9 +239,10 @@ def _worker(world: World) -> None:
 
 
 def _standalone_containers(world: World) -> None:
-    """Adds standalone containers. Seven exporters bring observe_metrics to 27 of its 29 addresses.
+    """Adds the demo's standalone containers. Seven are exporters that fill ``observe_metrics`` to 27 of 29 addresses.
 
-    They run on the default engine, because containers attached manually on other nodes appear in no listing.
+    The exporters run on the engine that the demo connects to, because an engine does not list the standalone containers
+    of other nodes.
     """
     metrics = next(n for n in world.networks.values() if n["Name"] == "observe_metrics")
     node = "manager-1"
@@ -287,7 +291,10 @@ def _local(
     code: int | None = None,
     network: str = "bridge",
 ) -> None:
-    """Adds a standalone container. ``last`` is the last octet of its bridge address; ``code`` makes it exited."""
+    """Adds a standalone container to the host ``node``.
+
+    ``last`` is the last octet of its bridge address. If ``code`` is given, the container has exited with that code.
+    """
     host = world.hosts[node]
     net = next(n for n in host.networks.values() if n["Name"] == network)
     endpoint = endpoint_json(f"{node}/{name}", net, f"172.17.0.{last}/16" if last else "")

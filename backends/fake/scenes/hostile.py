@@ -16,7 +16,7 @@ from backends.fake.world import World
 
 
 def scene(world: World) -> Scene:
-    """Creates a single-manager swarm in which every name is an attack string."""
+    """Builds a single-manager swarm whose names and labels contain escape sequences and other hostile text."""
     add_cluster(world, "hostile")
     add_node(world, ATTACKS[4] + "mgr", "192.168.7.30", role="manager", leader=True, labels={ATTACKS[0]: ATTACKS[1]})
     host = next(iter(world.hosts.values()))

@@ -1,4 +1,4 @@
-"""Small scenes: a plain engine, a worker, a manager without a leader, a fresh swarm."""
+"""Small scenarios: a standalone engine, a worker, a manager without quorum and an empty swarm."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.fake.world import FakeHost, World
 
 
 def scene(world: World, name: str) -> Scene:
-    """Creates one of ``plain worker no-quorum empty``."""
+    """Builds the scenario ``plain``, ``worker``, ``no-quorum`` or ``empty``."""
     if name == "worker":
         result = demo.scene(world, live=True)
         result.host = "worker-3"

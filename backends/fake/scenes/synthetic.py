@@ -1,4 +1,4 @@
-"""Any number of containers, a tenth as many services and networks, and a stream of events: for benchmarks."""
+"""Benchmark scenario: any number of containers, a tenth as many services and networks, and a stream of events."""
 
 from __future__ import annotations
 
@@ -25,9 +25,12 @@ _BATCH_INTERVAL = 0.01
 
 
 def scene(world: World, count: int, rate: float) -> Scene:
-    """Creates ``count`` containers and tasks, ``count / 10`` services and networks, ``count / 2`` images and
-    ``count / 5`` volumes, all on one manager; ``rate`` events
-    a second: 60 % exec, 20 % start and die, 10 % network connect, 10 % service update."""
+    """Builds the benchmark scenario on a single manager.
+
+    It has ``count`` containers and tasks, ``count / 10`` services and networks, ``count / 2`` images and ``count / 5``
+    volumes. It emits ``rate`` events per second: 60% exec, 20% start and die, 10% network connect and 10% service
+    update.
+    """
     add_cluster(world, "synthetic")
     for n in range(_NODES):
         add_node(world, f"node-{n + 1}", f"192.168.9.{n + 1}", role="manager", leader=n == 0)
@@ -54,7 +57,7 @@ def scene(world: World, count: int, rate: float) -> Scene:
 
 
 def _warm(world: World) -> None:
-    """Pre-renders all rows, so that a benchmark measures the client and not the simulation."""
+    """Pre-encodes the JSON of the list responses, so that a benchmark measures the client and not the simulation."""
     now = world.now()
     rendered = world.rendered
     for key, container in world.hosts["node-1"].containers.items():
@@ -67,7 +70,10 @@ def _warm(world: World) -> None:
 
 
 def _service(world: World, n: int, network: Obj, replicas: int) -> None:
-    """Adds a service with running tasks and containers. Bypasses the allocator, which scans all tasks per address."""
+    """Adds a service with running tasks and containers.
+
+    IP addresses are assigned directly, because the simulation's allocator is too slow for this many tasks.
+    """
     host = world.hosts["node-1"]
     stack = f"stack-{n % 20:02}"
     name = f"{stack}_svc-{n:04}"
@@ -138,7 +144,7 @@ def _service(world: World, n: int, network: Obj, replicas: int) -> None:
 
 
 class _Events:
-    """Generator of events at the world's rate, in batches."""
+    """Emits random Docker events for the benchmark, at ``World.event_rate`` events per second."""
 
     def __init__(self, scene: Scene, networks: list[Obj]) -> None:
         self._world = scene.world
@@ -149,7 +155,6 @@ class _Events:
         self._number = 0
 
     async def run(self) -> None:
-        """Runs until it is cancelled."""
         loop = asyncio.get_running_loop()
         last = loop.time()
         owed = 0.0

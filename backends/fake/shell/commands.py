@@ -1,6 +1,6 @@
 """Commands of the simulated shell and their shared state.
 
-Each takes the state, its arguments and its input, and returns an exit code and its output.
+Each command takes the ``ShellState``, its arguments and stdin, and returns an exit code and its output.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from backends.fake.shell.files import Files
 
 
 class ShellState:
-    """State of one shell in one container: files, variables, the current folder."""
+    """State of one shell in one container: files, variables and working directory."""
 
     def __init__(
         self,
@@ -61,11 +61,11 @@ class ShellState:
         return posixpath.normpath(posixpath.join(self.cwd, path))
 
     def format_error(self, text: str) -> str:
-        """Formats an error from the shell itself."""
+        """Prefixes an error message with the shell's name, as in ``bash: …``."""
         return f"bash: {text}\n" if self.name == "bash" else f"{self.name}: {text}\n"
 
     def processes(self) -> list[tuple[int, str, str]]:
-        """Returns (pid, user, command) as seen from inside."""
+        """Returns (pid, user, command) for each process, as seen inside the container."""
         first = " ".join([self.container["Path"], *self.container["Args"]])
         rows = [(1, self.profile.user, first)]
         rows += [(17 + n, user, what) for n, (user, what) in enumerate(self.profile.processes)]
@@ -93,7 +93,7 @@ COMMANDS: dict[str, Command] = {
 
 
 def command(*names: str) -> Callable[[Command], Command]:
-    """Registers a command under its names."""
+    """Decorator that registers a command under ``names``."""
 
     def register(function: Command) -> Command:
         for name in names:
@@ -257,7 +257,7 @@ def _mv(sh: ShellState, args: list[str], stdin: str) -> Result:
     return 0, ""
 
 
-# -- the machine, its network and its terminal
+# -- host, network and terminal commands
 
 
 @command("hostname")
@@ -356,4 +356,4 @@ def _which(sh: ShellState, args: list[str], stdin: str) -> Result:
 @command("help")
 def _help(sh: ShellState, args: list[str], stdin: str) -> Result:
     names = " ".join(sorted(COMMANDS))
-    return 0, f"This container is part of a simulated swarm. Its shell knows:\n{names} sleep exit\n"
+    return 0, f"This container is part of a simulated swarm. Available commands:\n{names} sleep exit\n"

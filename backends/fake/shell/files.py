@@ -1,4 +1,4 @@
-"""Minimal file system of a simulated container. Writes persist."""
+"""Minimal in-memory file system of a simulated container."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ _DIRECTORIES = "bin dev etc home lib mnt opt proc root run sbin srv sys tmp usr 
 
 
 class Files:
-    """Map of path to text; a directory has no text."""
+    """In-memory file system that maps each path to its text, or to ``None`` for a directory."""
 
     def __init__(self, container: Obj, profile: Profile, hosts: Mapping[str, str]) -> None:
         self._tree: dict[str, str | None] = {"/": None}
         self.changed: dict[str, float] = {}
-        """Modification times of files written from outside, in seconds since the epoch."""
+        """Modification times of files uploaded with ``docker cp``, in seconds since the epoch."""
         for name in _DIRECTORIES.split():
             self._tree[f"/{name}"] = None
         short = container["Config"]["Hostname"]
@@ -61,20 +61,20 @@ class Files:
         return path in self._tree and self._tree[path] is None
 
     def read(self, path: str) -> str | None:
-        """Returns a file's text; ``None`` if there is none."""
+        """Returns a file's text, or ``None`` if the path is missing or is a directory."""
         return self._tree.get(path)
 
     def names(self, path: str) -> list[str]:
-        """Returns the sorted contents of a directory."""
+        """Returns the sorted names of a directory's entries."""
         base = path.rstrip("/") + "/"
         return sorted({p[len(base) :].partition("/")[0] for p in self._tree if p.startswith(base) and p != base} - {""})
 
     def below(self, path: str) -> list[str]:
-        """Returns a path and all below it, folders first."""
+        """Returns ``path`` and all paths under it, sorted so that each directory precedes its contents."""
         return sorted(p for p in self._tree if p == path or p.startswith(path.rstrip("/") + "/"))
 
     def move(self, path: str, target: str) -> None:
-        """Renames a file, or a folder with its contents."""
+        """Renames a file, or a directory with its contents."""
         for old in self.below(path):
             self._tree[target + old[len(path) :]] = self._tree.pop(old)
             if old in self.changed:

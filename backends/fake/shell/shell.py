@@ -1,4 +1,4 @@
-"""Small simulated shell: reads lines from a terminal, runs them, ends with the right exit code."""
+"""Small simulated shell: reads lines from a terminal, runs them and returns an exit code."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from backends.fake.shell.commands import COMMANDS, ShellState
 
 
 class Terminal(Protocol):
-    """Terminal of a shell."""
+    """Input and output channel of the simulated shell."""
 
     def write(self, data: bytes) -> None:
         """Queues output until the next ``read`` or ``flush``."""
 
     async def flush(self) -> None:
-        """Sends the output."""
+        """Sends the queued output."""
 
     async def read(self) -> bytes:
-        """Returns some input; ``b""`` at its end."""
+        """Returns the next chunk of input, or ``b""`` at EOF."""
 
 
 class LineReader:
-    """Line editor that echoes; knows backspace, ^U, ^W, ^L, ^C, ^D and the arrows up and down."""
+    """Line editor with echo. Supports backspace, ^U, ^W, ^L, ^C, ^D and the up and down arrows."""
 
     def __init__(self, terminal: Terminal, *, echo: bool, history: list[str]) -> None:
         self._terminal = terminal
@@ -34,7 +34,7 @@ class LineReader:
         self._pending = b""
 
     async def line(self, prompt: str) -> str | None:
-        """Returns the next line without its end; ``None`` at the end of input."""
+        """Returns the next line without its terminator, or ``None`` at EOF."""
         self._out(prompt)
         text = bytearray()
         position = len(self._history)
@@ -112,7 +112,7 @@ class Exit(Exception):
 
 
 class Shell:
-    """Interpreter of shell lines in a session."""
+    """Command interpreter for one shell session."""
 
     def __init__(self, session: ShellState, terminal: Terminal) -> None:
         self.session, self.terminal = session, terminal
@@ -121,14 +121,14 @@ class Shell:
 
     @property
     def prompt(self) -> str:
-        """Prompt as the shell in the image shows it."""
+        """The prompt, in the style of the image's shell."""
         mark = "#" if self.session.user == "root" else "$"
         if self.session.name == "bash":
             return f"{self.session.user}@{self.session.hostname}:{self.session.cwd}{mark} "
         return f"{self.session.cwd} {mark} "
 
     async def interact(self) -> int:
-        """Reads lines until the end; returns the exit code."""
+        """Runs the interactive loop until the shell exits; returns the exit code."""
         reader = LineReader(self.terminal, echo=self.session.tty, history=self.session.history)
         while True:
             line = await reader.line(self.prompt if self.session.tty else "")
@@ -151,7 +151,10 @@ class Shell:
         self.terminal.write(data.replace(b"\n", b"\r\n") if self.session.tty else data)
 
     async def script(self, text: str) -> int:
-        """Runs lines of shell: ``;``, ``&&``, ``||``, pipes, ``>``, ``>>``, variables. Raises ``Exit``."""
+        """Runs a shell script and returns its exit code. The ``exit`` command raises ``Exit``.
+
+        Supports ``;``, ``&&``, ``||``, pipes, ``>``, ``>>`` and variables.
+        """
         for line in text.splitlines():
             try:
                 lexer = shlex.shlex(_protected(line), posix=True, punctuation_chars=True)
@@ -165,7 +168,7 @@ class Shell:
         return self.code
 
     async def run_argv(self, argv: list[str]) -> int:
-        """Runs one command that is split into words already. Raises ``Exit``."""
+        """Runs one command without shell parsing and returns its exit code. The ``exit`` command raises ``Exit``."""
         # No shell has parsed these arguments, so dollar signs are literal.
         self.code, text = await self._command([word.replace("$", _LITERAL) for word in argv], "")
         self.show(text)
@@ -253,12 +256,12 @@ class Shell:
 
 
 def _protected(line: str) -> str:
-    """Protects the dollar signs within single quotes."""
+    """Protects dollar signs within single quotes from expansion."""
     return re.sub(r"\"[^\"]*\"|'[^']*'", lambda m: m[0] if m[0][0] == '"' else m[0].replace("$", _LITERAL), line)
 
 
 def _redirection(words: list[str]) -> tuple[list[str], str | None, bool]:
-    """Splits off ``> FILE`` and ``2> FILE``; returns the words, the file for the output, and whether it is appended."""
+    """Parses ``> FILE`` and ``2> FILE`` redirections; returns (remaining words, output file, whether to append)."""
     remaining: list[str] = []
     target, append = None, False
     rest = iter(words)

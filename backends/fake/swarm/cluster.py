@@ -1,4 +1,4 @@
-"""Changes of nodes and of the swarm as a whole."""
+"""Simulated operations on nodes and on the swarm as a whole."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from backends.fake.world import FakeHost, World
 
 
 def check_version(obj: Obj, version: str) -> None:
-    """Raises ``HttpError`` 500 if ``obj`` was modified concurrently; Docker has no specific status for this."""
+    """Raises ``HttpError`` unless ``version`` is the object's current version index.
+
+    As in Docker, an outdated version gives status 500, ``update out of sequence``.
+    """
     if not version.isdigit():
         raise HttpError(400, f"invalid version '{version}': strconv.ParseUint: parsing \"{version}\": invalid syntax")
     if int(version) != obj["Version"]["Index"]:
@@ -20,7 +23,10 @@ def check_version(obj: Obj, version: str) -> None:
 
 
 def update_node(world: World, orchestrator: Orchestrator, node: Obj, spec: Obj) -> None:
-    """Stores a node's spec: labels, role, availability. Raises ``HttpError``."""
+    """Updates a node's labels, role and availability, and reschedules the affected tasks.
+
+    Raises ``HttpError`` on an attempt to demote the last manager.
+    """
     old = node["Spec"]
     if old["Role"] == "manager" and spec.get("Role") == "worker":
         if sum(n["Spec"]["Role"] == "manager" for n in world.nodes.values()) == 1:
@@ -53,7 +59,7 @@ def evacuate(world: World, orchestrator: Orchestrator, node: Obj) -> None:
 
 
 def remove_node(world: World, node: Obj, *, force: bool) -> None:
-    """Removes a node. Raises ``HttpError`` for one that is ready, or a manager, unless forced."""
+    """Removes a node. Unless forced, raises ``HttpError`` if the node is ready or is a manager."""
     if not force and node["Spec"]["Role"] == "manager":
         raise HttpError(
             400,
@@ -72,7 +78,10 @@ def remove_node(world: World, node: Obj, *, force: bool) -> None:
 
 
 def init_swarm(world: World, host: FakeHost, body: Obj) -> str:
-    """Makes a plain engine the manager of a new swarm; returns its node ID. Raises ``HttpError`` 503."""
+    """Makes a standalone engine the manager of a new swarm and returns its node ID.
+
+    Raises ``HttpError`` 503 if a swarm already exists.
+    """
     if host.node_id or world.cluster is not None:
         raise HttpError(
             503,
@@ -93,7 +102,10 @@ def init_swarm(world: World, host: FakeHost, body: Obj) -> str:
 
 
 def leave_swarm(world: World, host: FakeHost, *, force: bool) -> None:
-    """Makes a node leave. Raises ``HttpError`` 503 where there is no swarm, or for a manager without force."""
+    """Makes a host leave the swarm.
+
+    Raises ``HttpError`` 503 if the host is not in a swarm, or if it is a manager and ``force`` is not set.
+    """
     if host.info.get("Swarm", {}).get("LocalNodeState") in ("pending", "error"):
         del host.info["Swarm"]
         return
@@ -155,7 +167,7 @@ def join_swarm(world: World, orchestrator: Orchestrator, host: FakeHost, body: O
 
 
 def make_node(world: World, host: FakeHost, role: str, availability: str) -> Obj:
-    """Adds an existing machine to the swarm's nodes; the first becomes the leader."""
+    """Adds an existing host to the swarm and returns its node. The first node becomes the leader."""
     first = not world.nodes
     added = add_node(
         world, host.name, host.address, role=role, leader=first, availability=availability, engine=host.engine,
@@ -176,7 +188,7 @@ def make_node(world: World, host: FakeHost, role: str, availability: str) -> Obj
 
 
 def unlock_swarm(world: World, host: FakeHost, body: Obj) -> None:
-    """Unlocks a manager. Raises ``HttpError`` with the engine's messages (20.10 and 28.5)."""
+    """Unlocks an autolocked manager. Error messages match those of Docker 20.10 and 28.5."""
     if host.info.get("Swarm", {}).get("LocalNodeState") != "locked":
         raise HttpError(409, "swarm is not locked")
     if body.get("UnlockKey") != world.unlock_key:

@@ -19,7 +19,10 @@ Done = Callable[[Obj], None]
 
 
 class Orchestrator:
-    """Orchestrator of the services and tasks of a ``World``; all its work takes time on the world's schedule."""
+    """Creates, restarts and stops the tasks of the simulated swarm's services.
+
+    Tasks change state after a delay, through ``World.schedule``.
+    """
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -29,7 +32,7 @@ class Orchestrator:
     # -- services ------------------------------------------------------------------------------------------
 
     def create(self, spec: Obj) -> Obj:
-        """Creates a service. Raises ``HttpError`` with the engine's messages."""
+        """Creates a service and its tasks. Raises ``HttpError`` if its name or a published port is taken."""
         world = self.world
         name = spec.get("Name", "")
         for service in world.services.values():
@@ -56,7 +59,10 @@ class Orchestrator:
                 )
 
     def store_spec(self, service: Obj, spec: Obj) -> dict[str, str]:
-        """Replaces a service's spec; returns the attributes of its event. Raises ``HttpError``."""
+        """Replaces a service's spec and returns the attributes for the ``service update`` event.
+
+        Raises ``HttpError`` if another service already uses one of the published ports.
+        """
         self._check_ports(spec, service["ID"])
         old = service["Spec"]
         service["PreviousSpec"] = copy.deepcopy(old)
@@ -81,7 +87,6 @@ class Orchestrator:
             self.end(task, "remove")
 
     def scale(self, service: Obj, replicas: int) -> None:
-        """Scales a replicated service."""
         spec = copy.deepcopy(service["Spec"])
         spec["Mode"]["Replicated"]["Replicas"] = replicas
         attributes = self.store_spec(service, spec)
@@ -90,7 +95,7 @@ class Orchestrator:
         self.sync(service)
 
     def sync(self, service: Obj) -> None:
-        """Starts missing tasks and ends surplus ones."""
+        """Starts or stops tasks until the service has as many as its mode and replica count require."""
         world = self.world
         live = [t for t in world.tasks_of(service["ID"]) if t["DesiredState"] in ("running", "ready")]
         mode = service["Spec"]["Mode"]
@@ -141,7 +146,7 @@ class Orchestrator:
         delay: float = 0.0,
         then: Done | None = None,
     ) -> Obj:
-        """Creates a task for a slot (or node); ``delay`` is its time in ``ready``."""
+        """Creates a task for a slot or node; ``delay`` is how long it stays in the ``ready`` state."""
         task = add_task(self.world, service, slot, node=node, spec=spec, desired="ready" if delay else "running")
         if then is not None:
             self.watchers[task["ID"]] = then
@@ -200,12 +205,15 @@ class Orchestrator:
             self._start(task)
 
     def wake(self, task: Obj) -> None:
-        """Continues a task that a scene left in ``ready`` or ``starting``."""
+        """Starts a task that the scenario created in the ``ready`` or ``starting`` state.
+
+        The orchestrator does not advance such predefined tasks by itself.
+        """
         if task["ID"] in self.world.tasks and task["DesiredState"] in ("running", "ready"):
             self._wake(task)
 
     def restart(self, task: Obj) -> None:
-        """Replaces a failed task that a scene left."""
+        """Applies the restart policy to a task that the scenario created in the ``failed`` state."""
         self._replace(task)
 
     def _wake(self, task: Obj) -> None:
@@ -288,7 +296,7 @@ class Orchestrator:
             self._replace(task)
 
     def _replace(self, task: Obj) -> None:
-        """Replaces an ended task, as the restart policy demands."""
+        """Replaces an ended task according to the restart policy."""
         service = self.world.services.get(task["ServiceID"])
         if service is None or task["DesiredState"] not in ("running", "ready"):
             return
@@ -304,12 +312,15 @@ class Orchestrator:
         self.prune_history(service, task.get("Slot", 0))
 
     def node_of_global(self, task: Obj) -> str:
-        """Returns the host name of a global service's task; empty for tasks that have a slot."""
+        """Returns the host name of the node that a global service's task runs on; empty for a replicated task."""
         host = self.world.host_of(task.get("NodeID", ""))
         return host.name if host and not task.get("Slot") else ""
 
     def end(self, task: Obj, desired: str = "shutdown", then: Done | None = None) -> None:
-        """Stops a task: ``shutdown`` keeps it as history, ``remove`` forgets it."""
+        """Stops a task, then calls ``then``.
+
+        With ``desired="shutdown"`` the task stays in the service's task history; with ``"remove"`` it is deleted.
+        """
         world = self.world
         task["DesiredState"] = desired
         world.changed("task", task)
@@ -338,7 +349,7 @@ class Orchestrator:
                 container_ops.remove(self.world, host, host.containers[key])
 
     def prune_history(self, service: Obj, slot: int) -> None:
-        """Removes a slot's old tasks and their containers beyond the history limit (5 by default)."""
+        """Removes a slot's oldest tasks, and their containers, to stay within the history limit (5 by default)."""
         world = self.world
         limit = (world.cluster or {}).get("Spec", {}).get("Orchestration", {}).get("TaskHistoryRetentionLimit", 5)
         past = [

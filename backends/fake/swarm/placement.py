@@ -40,7 +40,10 @@ def available(node: Obj) -> bool:
 
 
 def candidates(world: World, task: Obj) -> list[Obj]:
-    """Returns the eligible nodes for a task, sorted by their number of tasks of its service, then of all services."""
+    """Returns the nodes that can run a task, least loaded first.
+
+    Load is the number of tasks of the same service, then the total number of tasks.
+    """
     constraints = task["Spec"].get("Placement", {}).get("Constraints") or ()
     fit = [n for n in world.nodes.values() if available(n) and all(satisfies(n, c) for c in constraints)]
     active = [t for t in world.tasks.values() if t["DesiredState"] in ("running", "ready") and t is not task]

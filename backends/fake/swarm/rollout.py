@@ -1,4 +1,4 @@
-"""Updates of services: slot after slot, paused, rolled back or continued on failure, as the spec demands."""
+"""Rolling updates of services, slot by slot. On failure they pause, roll back or continue, according to the spec."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.fake.swarm.orchestrator import Orchestrator
 
 
 class Rollouts:
-    """Updates in progress; one per service, a newer one replaces an older."""
+    """Runs the simulated rolling updates. A new update of a service supersedes the one in progress."""
 
     def __init__(self, orchestrator: Orchestrator) -> None:
         self.orchestrator = orchestrator
@@ -33,7 +33,7 @@ class Rollouts:
             self.start(service, rollback=rollback)
 
     def start(self, service: Obj, *, rollback: bool = False, pending: list[Obj] | None = None) -> None:
-        """Replaces tasks; ``pending`` are those still to be replaced, by default all that differ."""
+        """Starts replacing the ``pending`` tasks; by default, all tasks that differ from the spec."""
         run = self._current[service["ID"]] = self._current.get(service["ID"], 0) + 1
         self._failures[service["ID"]] = 0
         template = service["Spec"]["TaskTemplate"]
@@ -123,7 +123,7 @@ class Rollouts:
             self._status(service, status, "paused", f"update paused {reason}")
 
     def roll_back(self, service: Obj) -> None:
-        """Restores the previous spec. Raises ``HttpError`` if there is none."""
+        """Rolls a service back to its previous spec. Raises ``HttpError`` if it has none."""
         previous = service.get("PreviousSpec")
         if previous is None:
             raise HttpError(

@@ -1,4 +1,4 @@
-"""Captures packets in container namespaces for as long as the client renews its lease."""
+"""Captures packets in containers' network namespaces for as long as dnet-tui sends keep-alive (``hold``) requests."""
 
 import binascii
 import select
@@ -9,8 +9,8 @@ import zlib
 from collections.abc import Callable
 from typing import Any
 
-from backends.inside.on_node.hearing import attach
-from backends.inside.on_node.places import enter
+from backends.inside.on_node.namespaces import enter
+from backends.inside.on_node.sniffing import attach
 
 #: From linux/if_ether.h (only ETH_P_ALL also shows outgoing packets), asm/socket.h and linux/if_packet.h.
 _ETH_P_ALL, _SO_TIMESTAMPNS, _SO_RCVBUFFORCE, _SOL_PACKET, _PACKET_STATISTICS = 3, 35, 33, 263, 6
@@ -66,7 +66,7 @@ _WITH_PORT = (
     ("", "behind", 50, "", ""),
     ("", "is", "port", "all", "drop"),
     ("drop", "keep", 0, "", ""),
-    ("all", "keep", "most", "", ""),
+    ("all", "keep", "snaplen", "", ""),
 )  # type: tuple[tuple[str, str, Any, str, str], ...]
 _ANY = (
     ("", "byte", 0, "", ""),
@@ -74,27 +74,27 @@ _ANY = (
     ("", "is", 0x40, "all", ""),
     ("", "is", 0x60, "all", ""),
     ("", "keep", 0, "", ""),
-    ("all", "keep", "most", "", ""),
+    ("all", "keep", "snaplen", "", ""),
 )  # type: tuple[tuple[str, str, Any, str, str], ...]
 
 _leases = {}  # type: dict[str, float]
 
 
 def hold(name: str, seconds: float) -> "dict[str, Any]":
-    """Extends a capture's lease by ``seconds``; 0 stops it."""
+    """Keeps the packet capture ``name`` running for ``seconds`` from now; 0 stops it."""
     _leases[name] = time.monotonic() + seconds
     return {}
 
 
 def build_filter(port: int, protocol: str, snaplen: int) -> "list[tuple[int, int, int, int]]":
-    """Returns a BPF program that keeps ``snaplen`` bytes of each IP packet of a port (0 for all).
+    """Returns a BPF program that keeps ``snaplen`` bytes of each IP packet to or from ``port`` (0 for all ports).
 
     ICMP errors about such packets are included.
     """
     lines = _WITH_PORT if port else _ANY
     labels = {line[0]: at for at, line in enumerate(lines)}
     first, second = {"tcp": (6, 6), "udp": (17, 17)}.get(protocol, (6, 17))
-    values = {"port": port, "most": snaplen, "first": first, "second": second}
+    values = {"port": port, "snaplen": snaplen, "first": first, "second": second}
     return [
         (_CODES[code], *(labels[mark] - at - 1 if mark else 0 for mark in goes), values.get(value, value))
         for at, (_, code, value, *goes) in enumerate(lines)
@@ -116,10 +116,13 @@ def _listen(namespace: str, program: "list[tuple[int, int, int, int]]") -> socke
 
 
 def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]") -> "dict[str, Any]":
-    """Writes ``responses.CaptureChunk`` objects until the lease set by ``hold`` expires."""
-    name, program = request["name"], build_filter(request["port"], request["protocol"], request["most"])
+    """Captures packets and passes them to ``write`` in chunks (see ``responses.CaptureChunk``).
+
+    Runs until the deadline set by ``hold``, which the client calls repeatedly to keep the capture alive.
+    """
+    name, program = request["name"], build_filter(request["port"], request["protocol"], request["snaplen"])
     sockets, problems = {}, {}  # type: dict[socket.socket, int], dict[str, str]
-    for number, namespace in enumerate(request["places"]):
+    for number, namespace in enumerate(request["namespaces"]):
         try:
             sockets[_listen(namespace, program)] = number
         except OSError as error:
@@ -133,7 +136,7 @@ def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]"
             while True:
                 now = time.time()  # all earlier packets are in this chunk
                 for sock, number in sockets.items():
-                    _read(sock, number, request["most"], records)
+                    _read(sock, number, request["snaplen"], records)
                 left = last + _BUSY_INTERVAL - time.monotonic()
                 if left <= 0:
                     break
@@ -151,7 +154,7 @@ def capture(request: "dict[str, Any]", write: "Callable[[dict[str, Any]], None]"
 
 
 def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]") -> None:
-    """Appends queued packets to ``records``, with kernel timestamps."""
+    """Appends the packets waiting on a capture socket to ``records``, each behind a ``RECORD`` header."""
     for _ in range(_BATCH_SIZE):
         try:
             data, extra, _flags, sender = sock.recvmsg(snaplen, 64)
@@ -169,7 +172,10 @@ def _read(sock: socket.socket, number: int, snaplen: int, records: "list[bytes]"
 
 
 def _missed(sockets: "dict[socket.socket, int]") -> "dict[int, int]":
-    """Returns the packets that the kernel dropped since the last call, by container index."""
+    """Returns the number of packets that the kernel dropped on each capture socket since the last call.
+
+    ``sockets`` maps each socket to its container's index in the capture request; the result is keyed by that index.
+    """
     counts = {}
     for sock, number in sockets.items():
         _all, dropped = struct.unpack("II", sock.getsockopt(_SOL_PACKET, _PACKET_STATISTICS, 8))

@@ -1,4 +1,4 @@
-"""Handles requests, one JSON object per line, each on its own thread in the requested namespace."""
+"""Main loop of the probe. Reads JSON requests line by line and runs each on a thread in the requested namespace."""
 
 import json
 import os
@@ -11,8 +11,8 @@ import traceback
 from collections.abc import Callable
 from typing import Any
 
-from backends.inside.on_node import capturing, hearing, netlink, reading, sending
-from backends.inside.on_node.places import PROCESSES, enter
+from backends.inside.on_node import capturing, netlink, reading, sending, sniffing
+from backends.inside.on_node.namespaces import PROCESSES, enter
 
 #: Seconds without a request before exiting: the client may have vanished.
 IDLE = 90
@@ -24,7 +24,7 @@ _slots = threading.Semaphore(MAX_CONCURRENT)
 
 
 def write(response: "dict[str, Any]") -> None:
-    """Writes a complete or partial response."""
+    """Writes one response to stdout as a line of JSON. Thread-safe."""
     data = (json.dumps(response, separators=(",", ":")) + "\n").encode()
     with _writing:
         while data:
@@ -69,7 +69,7 @@ def _ping(request: "dict[str, Any]") -> "dict[str, Any]":
 
 
 def _run_parallel(function: "Callable[..., None]", calls: "list[Any]", namespace: str) -> None:
-    """Calls a function for each of ``calls`` concurrently, in one namespace."""
+    """Calls ``function`` concurrently in ``namespace``, once for each argument tuple in ``calls``."""
 
     def run(arguments: Any) -> None:
         enter(namespace)
@@ -89,14 +89,14 @@ HANDLERS = {
     "overlay": lambda request: reading.overlay(request["at"]),
     "balancer": lambda request: reading.balancer(request["at"]),
     "rules": lambda request: {"rules": reading.rules()},
-    "dials": lambda request: hearing.connect_attempts(request["limit"]),
+    "dials": lambda request: sniffing.connect_attempts(request["limit"]),
     "ways": lambda request: {"ways": [netlink.route_to(address) for address in request["to"]]},
     "connect": _connect,
     "resolve": _resolve,
     "ping": _ping,
     "capture": lambda request: capturing.capture(request, lambda part: write(dict(part, id=request["id"], more=True))),
     "hold": lambda request: capturing.hold(request["name"], request["seconds"]),
-    "hear": lambda request: hearing.sniff(
+    "sniff": lambda request: sniffing.sniff(
         request["port"], request["limit"], lambda: write({"id": request["id"], "more": True}), request.get("marks", 0)
     ),
     "mark": lambda request: {"problems": [sending.mark(*one) for one in request["to"]]},
@@ -104,7 +104,6 @@ HANDLERS = {
 
 
 def handle(line: str) -> None:
-    """Handles one request."""
     request = json.loads(line)
     with _slots:
         try:

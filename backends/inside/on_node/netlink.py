@@ -15,7 +15,7 @@ _UP, _RUNNING = 0x1, 0x40
 
 
 def _request(kind: int, body: bytes, *, dump: bool) -> "Iterator[tuple[bytes, dict[int, bytes]]]":
-    """Yields the fixed header and the attributes of each response. Raises ``OSError``."""
+    """Sends a netlink request and yields the fixed header and attributes of each response. Raises ``OSError``."""
     sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 0)
     sock.settimeout(3)
     size = {_LINK: 16, _ADDRESS: 8, _ROUTE: 12, _NEIGHBOUR: 12}[kind]
@@ -70,7 +70,7 @@ def _mac(data: "bytes | None") -> str:
 
 
 def links() -> "list[dict[str, Any]]":
-    """Returns the fields of ``responses.NetInterface`` for each interface in this namespace."""
+    """Returns this namespace's interfaces as ``responses.NetInterface`` dicts."""
     interfaces = {}  # type: dict[int, dict[str, Any]]
     for fixed, attributes in _all(_LINK):
         index = struct.unpack_from("=i", fixed, 4)[0]
@@ -101,7 +101,7 @@ def links() -> "list[dict[str, Any]]":
 
 
 def routes() -> "list[dict[str, Any]]":
-    """Returns the fields of ``responses.KernelRoute`` for each route of the main table."""
+    """Returns the routes of the main routing table as ``responses.KernelRoute`` dicts."""
     names = dict(socket.if_nameindex())
     entries = []
     for fixed, attributes in _all(_ROUTE, socket.AF_INET):
@@ -113,7 +113,7 @@ def routes() -> "list[dict[str, Any]]":
 
 
 def route_to(address: str) -> "dict[str, Any]":
-    """Returns the route to an address, as the fields of ``responses.KernelRoute``."""
+    """Returns the route to ``address`` as a ``responses.KernelRoute`` dict."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     packed = socket.inet_pton(family, address)
     body = struct.pack("=BBBBBBBBI", family, len(packed) * 8, 0, 0, 0, 0, 0, 0, 0)
@@ -128,11 +128,11 @@ def route_to(address: str) -> "dict[str, Any]":
             }
     except OSError as error:
         return {"to": address, "problem": error.strerror or str(error)}
-    return {"to": address, "problem": "no answer"}
+    return {"to": address, "problem": "no response"}
 
 
 def neighbours() -> "dict[str, str]":
-    """Returns each neighbour's MAC address by IP; empty if resolution failed recently.
+    """Returns the ARP table as MAC addresses by IP address. An empty MAC address means a recent failed lookup.
 
     Older failures are skipped, since the kernel keeps such entries indefinitely.
     """
@@ -148,5 +148,5 @@ def neighbours() -> "dict[str, str]":
 
 
 def forwarding() -> "dict[str, str]":
-    """Returns the FDB: the node address for each MAC address."""
+    """Returns the VXLAN forwarding database (``bridge fdb``), which maps MAC addresses to node IP addresses."""
     return {_mac(more.get(2)): _address(more[1]) for _fixed, more in _all(_NEIGHBOUR, _BRIDGE) if 1 in more}

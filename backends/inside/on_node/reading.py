@@ -9,7 +9,7 @@ import subprocess
 from typing import Any
 
 from backends.inside.on_node import netlink
-from backends.inside.on_node.places import NETNS_DIR, PROCESSES, enter, read
+from backends.inside.on_node.namespaces import NETNS_DIR, PROCESSES, enter, read
 from backends.inside.on_node.sending import ResolverConfig
 
 _STATES = {
@@ -31,18 +31,18 @@ _RELEVANT_RULE = re.compile(r"-j (DROP|REJECT|DOCKER\S*|DNAT|MARK|SNAT|REDIRECT)
 _MODULES = ("vxlan", "ip_vs", "br_netfilter", "esp4")
 #: Maximum number of sockets and rules reported.
 _MAX_ITEMS = 3000
-#: Bytes that are read of a process's environment: all that the kernel passes to a program by default.
+#: Maximum bytes read from a process's environment; equal to the kernel's default limit.
 _MAX_ENVIRONMENT = 2 << 20
 
 
 def container(id: str, terms: "list[str]") -> "dict[str, Any]":
-    """Returns the fields of ``responses.ContainerNetState``.
+    """Returns a container's network state as a ``responses.ContainerNetState`` dict.
 
-    Of the environment, only proxy variables and values that contain one of ``terms`` are included.
+    Environment variables are included only if they are proxy settings or their value contains one of ``terms``.
     """
     pids = PROCESSES.of(id)
     if not pids:
-        raise OSError("the container does not run here")
+        raise OSError("the container is not running here")
     environment = {}  # type: dict[str, str]
     resolver = ResolverConfig("/proc/%d/root" % pids[0], [])
     warnings = {resolver.warning}
@@ -71,7 +71,7 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
 
 
 def _is_stopped(pids: "list[int]", id: str) -> bool:
-    """Returns whether all its processes are stopped by a signal or frozen by their cgroup."""
+    """Returns whether all of a container's processes are stopped by a signal or frozen by their cgroup."""
     states = [read("/proc/%d/stat" % pid).rpartition(")")[2].split()[:1] for pid in pids]
     if states and all(state in (["T"], []) for state in states):
         return True
@@ -90,7 +90,7 @@ def _age(status: "list[str]") -> float:
 
 
 def _counters(*files: str) -> "dict[str, int]":
-    """Returns this namespace's counters that indicate packet loss."""
+    """Returns the kernel's ``InCsumErrors`` and ``AttemptFails`` counters from the given ``/proc/net`` files."""
     counters = {}  # type: dict[str, int]
     for file in files:
         lines = read("/proc/thread-self/net/" + file).splitlines()
@@ -101,7 +101,11 @@ def _counters(*files: str) -> "dict[str, int]":
 
 
 def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
-    """Returns the fields of ``responses.Socket`` for this namespace, grouping identical sockets."""
+    """Returns the current network namespace's sockets as ``responses.Socket`` dicts.
+
+    Connections that differ only in their local port are merged and counted. The process that owns each socket is looked
+    for among ``pids``.
+    """
     owners = _owners(pids)
     groups = {}  # type: dict[tuple[Any, ...], dict[str, Any]]
     for table in ("tcp", "tcp6", "udp", "udp6"):
@@ -135,12 +139,12 @@ def sockets(pids: "list[int]") -> "list[dict[str, Any]]":
 
 
 def all_pids() -> "list[int]":
-    """Returns all processes of this node, the newest last."""
+    """Returns the PIDs of all processes on this node, in ascending order."""
     return sorted(int(name) for name in os.listdir("/proc") if name.isdigit())
 
 
 def _parse_endpoint(text: str) -> "tuple[str, int]":
-    """Decodes an address of the kernel's tables."""
+    """Parses an address and port from a ``/proc/net`` socket table."""
     address, _, port = text.partition(":")
     raw = b"".join(struct.pack("=I", int(address[at : at + 8], 16)) for at in range(0, len(address), 8))
     if raw[:12] == bytes(10) + b"\xff\xff":
@@ -149,7 +153,7 @@ def _parse_endpoint(text: str) -> "tuple[str, int]":
 
 
 def _owners(pids: "list[int]") -> "dict[str, str]":
-    """Returns the process name by socket inode."""
+    """Maps socket inodes to the names of the processes that own them."""
     owners = {}  # type: dict[str, str]
     for pid in pids[:_MAX_ITEMS]:
         name = read("/proc/%d/comm" % pid).strip()
@@ -164,7 +168,7 @@ def _owners(pids: "list[int]") -> "dict[str, str]":
 
 
 def overlay(network: str) -> "dict[str, Any]":
-    """Returns the fields of ``responses.Overlay``. The thread must be in the overlay's namespace."""
+    """Returns an overlay's state as a ``responses.Overlay`` dict. Must be called in the overlay's namespace."""
     return {
         "interfaces": netlink.links(),
         "forwarding": netlink.forwarding(),
@@ -173,7 +177,7 @@ def overlay(network: str) -> "dict[str, Any]":
 
 
 def balancer(namespace: str) -> "dict[str, Any]":
-    """Returns the fields of ``responses.Balancer``. The thread must be in the load balancer's namespace."""
+    """Returns a load balancer's state as a ``responses.Balancer`` dict. Must be called in its namespace."""
     marks, backends = {}, {}  # type: dict[str, str], dict[str, list[str]]
     for rule in rules("mangle"):
         mark = re.search(r"--set-x?mark (0x[0-9a-f]+)", rule)
@@ -201,7 +205,7 @@ def balancer(namespace: str) -> "dict[str, Any]":
 
 
 def _address(text: str) -> str:
-    """Decodes an address from the IPVS tables."""
+    """Converts a hexadecimal IPv4 address from ``/proc/net/ip_vs`` to dotted notation."""
     return socket.inet_ntoa(struct.pack("!I", int(text, 16)))
 
 
@@ -213,9 +217,10 @@ def _ipvs_connections() -> "list[list[str]]":
 
 
 def rules(table: str = "") -> "list[str]":
-    """Returns the relevant firewall rules, each prefixed with its table and counters.
+    """Returns the iptables chain policies, and the rules that drop or rewrite packets or jump to Docker's chains.
 
-    Both the nft and legacy backends are read: rules in the one that Docker does not use still apply.
+    Each is a line of ``iptables-save -c``, prefixed with its table. Reads both the nft and legacy backends, because
+    rules apply even in the backend that Docker does not use.
     """
     lines = []  # type: list[str]
     for program in ("iptables-nft-save", "iptables-legacy-save", "iptables-save"):
@@ -239,7 +244,7 @@ def rules(table: str = "") -> "list[str]":
 
 
 def node() -> "dict[str, Any]":
-    """Returns the fields of ``responses.NodeNetState``. The thread must be in the host namespace."""
+    """Returns the node's network state as a ``responses.NodeNetState`` dict. Must be called in the host namespace."""
     release = os.uname().release
     has = {"ip_vs": os.path.exists("/proc/thread-self/net/ip_vs")}
     built_in = read("/lib/modules/%s/modules.builtin" % release)
@@ -268,9 +273,9 @@ def node() -> "dict[str, Any]":
 
 
 def namespace_addresses() -> "list[list[Any]]":
-    """Returns the namespace name, address and peer index of each interface in Docker's namespaces.
+    """Returns [namespace name, IP address, veth peer index] for each address in Docker's network namespaces.
 
-    Container namespaces are named by an ID prefix.
+    A container's namespace is named after the start of its sandbox ID.
     """
     entries = []  # type: list[list[Any]]
     for name in sorted(os.listdir(NETNS_DIR))[:_MAX_ITEMS] if os.path.isdir(NETNS_DIR) else []:

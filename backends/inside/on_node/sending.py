@@ -1,4 +1,4 @@
-"""Tests names, ports and packet sizes from the thread's network namespace."""
+"""Tests DNS names, ports and packet sizes from the thread's network namespace."""
 
 import errno
 import os
@@ -10,7 +10,7 @@ import struct
 import time
 from typing import Any
 
-from backends.inside.on_node.places import read_in_container
+from backends.inside.on_node.namespaces import read_in_container
 
 #: ``IP_MTU_DISCOVER`` with ``IP_PMTUDISC_PROBE``: never fragments, and ignores the cached path MTU.
 _DISCOVER, _PROBE = 10, 3
@@ -28,9 +28,9 @@ def connect(host: str, port: int, limit: float) -> "dict[str, Any]":
         sock.connect((host, port))
         response["result"] = "open"
     except socket.timeout:
-        response["result"] = "silent"
+        response["result"] = "timed out"
     except OSError as error:
-        results = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "silent"}
+        results = {errno.ECONNREFUSED: "refused", errno.ETIMEDOUT: "timed out"}
         response["result"] = results.get(error.errno or 0, error.strerror or str(error))
     finally:
         sock.close()
@@ -44,7 +44,7 @@ def send(host: str, port: int, limit: float) -> "dict[str, Any]":
     A timeout is normal for UDP and is inconclusive.
     """
     started = time.monotonic()
-    response = {"host": host, "port": port, "result": "silent"}  # type: dict[str, Any]
+    response = {"host": host, "port": port, "result": "timed out"}  # type: dict[str, Any]
     sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM)
     sock.settimeout(limit)
     try:
@@ -63,9 +63,10 @@ def send(host: str, port: int, limit: float) -> "dict[str, Any]":
 
 
 def mark(host: str, port: int, text: str) -> str:
-    """Sends a short text that ``hearing`` recognises by its prefix, over UDP, or as ESP if ``port`` is 0.
+    """Sends one test packet to ``host``, for the probe on that node to detect with ``sniffing.sniff``.
 
-    Returns the error, if any.
+    ``text`` is the payload and must start with ``dnet``. Uses UDP, or ESP if ``port`` is 0. Returns an error message,
+    or an empty string on success.
     """
     kind = (socket.SOCK_DGRAM, 0) if port else (socket.SOCK_RAW, socket.IPPROTO_ESP)
     sock = socket.socket(socket.AF_INET, *kind)
@@ -81,18 +82,20 @@ def mark(host: str, port: int, text: str) -> str:
 def ping(hosts: "list[str]", size: int, limit: float, count: int) -> "list[dict[str, Any]]":
     """Pings each host up to three times with don't-fragment packets of ``size`` bytes, including headers.
 
-    With ``count``, sends that many to measure loss. Returns the fields of ``responses.PingResult``.
+    If ``count`` is set, sends that many pings to measure packet loss. Returns the fields of ``responses.PingResult``.
     """
     sock = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
     sock.setsockopt(socket.IPPROTO_IP, _DISCOVER, _PROBE)
     mark, end = random.randrange(1, 65536), time.monotonic() + limit
-    results = {host: {"host": host, "size": size, "result": "silent"} for host in hosts}  # type: dict[str, dict[str, Any]]
+    results = {host: {"host": host, "size": size, "result": "timed out"} for host in hosts}  # type: dict[str, dict[str, Any]]
     send_times, due, number = {}, 0.0, 0  # type: dict[tuple[str, int], float], float, int
     max_pings, pause = (count, 0.004) if count else (3, limit / 4)
     replies = {host: set() for host in hosts}  # type: dict[str, set[int]]
     try:
         while time.monotonic() < end:
-            waiting = [host for host in hosts if results[host]["result"] == "silent" or 0 < len(replies[host]) < count]
+            waiting = [
+                host for host in hosts if results[host]["result"] == "timed out" or 0 < len(replies[host]) < count
+            ]
             if not waiting:
                 break
             now = time.monotonic()
@@ -138,7 +141,10 @@ def _echo(sock: socket.socket, host: str, mark: int, number: int, size: int, res
 
 
 class ResolverConfig:
-    """A container's resolver settings and its hosts entries for ``names``. ``root`` is its root directory."""
+    """A container's resolver settings and its hosts file entries for ``names``.
+
+    ``root`` is the path of the container's root directory.
+    """
 
     def __init__(self, root: str, names: "list[str]") -> None:
         self.servers, self.domains, self.dots = [], [], 1  # type: list[str], list[str], int
@@ -177,7 +183,7 @@ class ResolverConfig:
 
 
 def _is_address(text: str) -> bool:
-    """Returns whether it is an IP address, with or without a zone; libc skips lines with anything else."""
+    """Returns whether ``text`` is an IP address that libc accepts, including IPv6 with a zone such as ``%eth0``."""
     address, _, zone = text.partition("%") if ":" in text else (text, "", "")
     try:
         socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address)
@@ -218,7 +224,10 @@ def resolve(name: str, resolver: ResolverConfig, limit: float) -> "dict[str, Any
 
 
 def query_dns(server: str, name: str, limit: float) -> "tuple[str, list[str]]":
-    """Queries a DNS server for A records, then AAAA. Avoids libc, which would read the node's own files."""
+    """Queries a DNS server for A records, or AAAA if there are none. Returns (status text, addresses).
+
+    Avoids libc, which would read the node's resolver files instead of the container's.
+    """
     ipv4 = _query(server, name, 1, limit)
     return ipv4 if ipv4[1] or ipv4[0] not in ("ok", "no such name") else _query(server, name, 28, limit)
 
@@ -244,7 +253,7 @@ def _query(server: str, name: str, kind: int, limit: float) -> "tuple[str, list[
                 return _parse_answers(data, kind)
             except socket.timeout:
                 continue
-        return "silent", []
+        return "timed out", []
     except OSError as error:
         return "refused" if error.errno == errno.ECONNREFUSED else error.strerror or str(error), []
     finally:
@@ -271,7 +280,7 @@ def _parse_answers(data: bytes, kind: int) -> "tuple[str, list[str]]":
 
 
 def _skip(data: bytes, at: int) -> int:
-    """Returns where a name ends."""
+    """Returns the offset just past the DNS name that starts at offset ``at``."""
     while data[at]:
         if data[at] >= 192:
             return at + 2

@@ -1,4 +1,4 @@
-"""Decides what to query from one engine, and when. Performs no I/O and reads no clock."""
+"""Decides what to query from one engine, and when. Performs no I/O; callers pass in the current time."""
 
 from __future__ import annotations
 
@@ -57,9 +57,7 @@ class Agenda:
     """
 
     def __init__(self, *, primary: bool = True, engine_count: Callable[[], int] = lambda: 1) -> None:
-        """``engine_count`` returns the number of followed engines: the more there are, the less often each is
-        queried.
-        """
+        """``engine_count`` returns the number of monitored engines; more engines mean longer intervals."""
         self._engine_count = engine_count
         self.node_id = ""
         """Node ID as reported by the engine."""
@@ -68,7 +66,10 @@ class Agenda:
         self.no_events = False
         """True while no events arrive, so that changes must be found by polling."""
         self.slow_until = NEVER
-        """Until this time the connection counts as slow: queries run one at a time, since each delays the others."""
+        """Time until which the connection to the engine is treated as slow.
+
+        On a slow connection, queries run one at a time, since they would delay each other.
+        """
         self.primary = primary
         self.interest = Interest()
         self.tasks = TaskPolls()
@@ -79,7 +80,7 @@ class Agenda:
         self._visible_counted_at = NEVER
         """When the replica counts of the visible services were last requested."""
 
-    # -- being told -------------------------------------------------------------------------------------
+    # -- inputs -----------------------------------------------------------------------------------------
 
     def watch(self, interest: Interest) -> None:
         if interest.visible != self.interest.visible:
@@ -88,7 +89,7 @@ class Agenda:
         self.interest = interest
 
     def mark(self, dirty: Iterable[Dirty], snapshot: Snapshot, now: float) -> None:
-        """Records changes reported by events."""
+        """Schedules queries for the objects that events have reported as changed."""
         for change in dirty:
             if change.kind is Kind.TASK:
                 self._mark_tasks(change, snapshot, now)
@@ -120,7 +121,7 @@ class Agenda:
             self._kinds[Kind.SERVICE].request_full(now)
 
     def refresh(self, now: float) -> None:
-        """Schedules a reload of everything on screen."""
+        """Schedules a reload of all data on screen."""
         for name, kind in self._kinds.items():
             if self._is_needed(name):
                 kind.request_full(now)
@@ -129,13 +130,13 @@ class Agenda:
         self._inspected.clear()
 
     def relist(self, now: float) -> None:
-        """Schedules a new listing of the engine's local kinds that were listed before."""
+        """Schedules a reload of the engine's node-local objects, such as containers, if they were loaded before."""
         for name in LOCAL_KINDS:
             if self._kinds[name].full_at > NEVER:
                 self._kinds[name].request_full(now)
 
     def on_disconnected(self) -> None:
-        """Clears in-flight requests and schedules all listed kinds for after the reconnect."""
+        """Forgets in-flight queries, and schedules everything that was loaded for a reload after the reconnect."""
         for kind in (*self._kinds.values(), self._endpoints):
             kind.busy = False
             kind.clean()
@@ -147,25 +148,25 @@ class Agenda:
         self._inspected.clear()
 
     def left_swarm(self) -> None:
-        """Forgets the swarm's listings."""
+        """Resets the polling of swarm objects, such as services, after the engine has left the swarm."""
         for name in _MANAGED:
             self._kinds[name].full_at = NEVER
             self._kinds[name].clean()
 
     def recovered(self, now: float) -> None:
-        """Schedules the swarm's kinds, since the swarm responds again."""
+        """Schedules a reload of all swarm objects after the managers become available again."""
         for name in _MANAGED:
             self._kinds[name].request_full(now)
             self._kinds[name].not_before = NEVER
 
     def size_of(self, kind: Kind) -> int:
-        """Returns the size in bytes of the last full listing; 0 if there was none."""
+        """Returns the size in bytes of the last response listing all objects of ``kind``; 0 if there was none."""
         return self._kinds[kind].size
 
     # -- deciding ---------------------------------------------------------------------------------------
 
     def next(self, now: float, snapshot: Snapshot) -> tuple[float | None, list[EngineQuery]]:
-        """Returns (time of the next check, queries to send now)."""
+        """Returns the time at which the next query is due (``None`` if unknown), and the queries to send now."""
         slow = now < self.slow_until
         if slow and any(kind.busy for kind in (*self._kinds.values(), self._endpoints)):
             return None, []
@@ -247,8 +248,9 @@ class Agenda:
         return min((due, EngineQuery(name, Scope(ids=ids))), repair, key=_due_time) if ids else repair
 
     def _urgent_ids(self, name: Kind, kind: PollState, snapshot: Snapshot) -> set[str]:
-        """Returns the IDs to query during an event flood: new objects, visible containers, and a few that have waited
-        longest.
+        """Returns the IDs of the changed objects to fetch first when events arrive faster than they can be processed.
+
+        These are new objects, containers that are on screen, and a few of the objects that have waited longest.
         """
         known, shown = snapshot.containers if name is Kind.CONTAINER else snapshot.services, self.interest.visible
         kind.maybe_urgent = {id for id in kind.maybe_urgent if id not in known or id[:ID_LENGTH] in shown}
@@ -256,7 +258,7 @@ class Agenda:
 
     @property
     def background_interval(self) -> float:
-        """Minimum seconds between periodic queries of a kind; 0 for the primary engine."""
+        """Minimum seconds between polls, which grows with the number of nodes; 0 for the primary engine."""
         return 0.0 if self.primary else SECONDS_PER_ENGINE * self._engine_count()
 
     def _interval(self, name: Kind, kind: PollState, snapshot: Snapshot) -> float:
@@ -275,7 +277,7 @@ class Agenda:
         return (WITHOUT_EVENTS if self.no_events else REPAIR[name]).interval(kind.size)
 
     def _counted_by_tasks(self, snapshot: Snapshot) -> bool:
-        """Returns whether the tasks of all services are read so often that counts are not needed."""
+        """Returns whether all tasks are polled often enough that replica counts need no separate query."""
         if Kind.TASK in self.interest.kinds:
             return TASKS.interval(self._kinds[Kind.TASK].size) <= 2 * TASKS.shortest
         if not self.interest.services >= snapshot.services.keys():
@@ -294,7 +296,7 @@ class Agenda:
         return None if full_at is None else (full_at, EngineQuery(Kind.TASK))
 
     def _next_network_query(self, snapshot: Snapshot) -> tuple[float, EngineQuery] | None:
-        """Returns the query for the visible network whose endpoints are most overdue."""
+        """Returns the next ``network inspect`` query for the networks on screen, and the time at which it is due."""
         if self._endpoints.busy:
             return None
         floor = max(self._endpoints.sent_at + GAP, self._endpoints.not_before)
@@ -310,10 +312,10 @@ class Agenda:
                 best = (when, EngineQuery(Kind.NETWORK, None, id))
         return None if best is None else (max(floor, best[0]), best[1])
 
-    # -- what became of it ------------------------------------------------------------------------------
+    # -- outcomes ---------------------------------------------------------------------------------------
 
     def on_sent(self, query: EngineQuery, now: float) -> None:
-        """Records that the request is being sent."""
+        """Records that ``query`` is being sent."""
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.busy, kind.sent_at = True, now
         kind.previous_event_count, kind.event_count = kind.event_count, 0

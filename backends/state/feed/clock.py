@@ -14,20 +14,20 @@ YIELD_DELAY = 0.003
 
 
 class Clock(Protocol):
-    """Time source of the state layer."""
+    """Source of time and timers, which tests replace with a fake clock."""
 
     def time(self) -> float:
         """Seconds since the epoch."""
 
     def monotonic(self) -> float:
-        """Monotonic seconds, for intervals."""
+        """Monotonic time in seconds, for measuring intervals."""
 
     async def sleep(self, seconds: float) -> None: ...
 
     def call_later(self, seconds: float, call: Callable[[], object]) -> Callable[[], object]:
-        """Schedules ``call`` and returns a function that cancels it.
+        """Schedules ``call`` to run after ``seconds``, and returns a function that cancels it.
 
-        Hundreds of feeds are waiting at any time, and a sleeping task costs several times as much as a timer.
+        A timer is several times cheaper than a sleeping task, which matters when hundreds of engines are monitored.
         """
 
 
@@ -47,8 +47,10 @@ class SystemClock:
 
 @contextlib.asynccontextmanager
 async def clock_timeout(clock: Clock, seconds: float, excluded_time: Callable[[], float]) -> AsyncIterator[None]:
-    """Cancels the block and raises ``TimeoutError`` after ``seconds`` of ``clock``, extended by however much
-    ``excluded_time()`` grows.
+    """Like ``asyncio.timeout``, but measured on ``clock`` and not counting excluded time.
+
+    ``excluded_time`` returns a running total of seconds, such as the time spent receiving data. Any increase extends
+    the deadline.
     """
     deadline = clock.monotonic() + seconds - excluded_time()
     cancel: Callable[[], object]
@@ -76,7 +78,7 @@ class WakeableTimer:
         self._woken = asyncio.Event()
 
     def wake(self) -> None:
-        """Ends the current wait, or else the next one."""
+        """Ends the current ``wait`` early. If nothing is waiting, the next ``wait`` returns immediately."""
         self._woken.set()
 
     def clear(self) -> None:

@@ -22,33 +22,33 @@ _LEAVE_GRACE = 20.0
 STOPPING = "The engine is being stopped."
 #: States in which an engine does not report its node ID.
 _STATES_WITHOUT_NODE_ID = {
-    "locked": ("is locked", "docker swarm unlock opens it."),
+    "locked": ("is locked", "Unlock it with: docker swarm unlock"),
     "pending": ("is still joining the swarm", ""),
-    "error": ("cannot take part in the swarm", "Its log says why."),
+    "error": ("cannot take part in the swarm", "Check its log."),
 }
 
 
 class EngineStatus:
-    """Last known status of one engine; adjusts its agenda."""
+    """Tracks an engine's clock offset, node ID and swarm role, and adapts its query schedule (``Agenda``) to them."""
 
     def __init__(
         self, store: Store, agenda: Agenda, clock: Clock, *, primary: bool, expected_node_id: str = ""
     ) -> None:
-        """An empty ``expected_node_id`` accepts any node."""
+        """``expected_node_id`` is the swarm node that this engine must belong to; if empty, any node is accepted."""
         self._store, self._agenda, self._clock, self._primary = store, agenda, clock, primary
         self._expected_node_id = expected_node_id
         self._offset: float | None = None
         self._measured_offset: ClockOffset | None = None
         self._left_since: float | None = None
         self.problem = ""
-        """Message if the engine is being stopped, else empty."""
+        """Status message while the engine is shutting down; otherwise empty."""
         self.first_at: float | None = None
-        """Engine time of the first listings of the first session."""
+        """Time, by the engine's clock, at which its objects were first listed after the first connection."""
         self.node_id = ""
         self.fresh = 0.0
         """Time of the last data from the engine, by the local clock."""
         self.last_seen = 0.0
-        """``fresh`` in monotonic seconds."""
+        """Time of the last data from the engine, by the monotonic clock."""
 
     # -- its clock --------------------------------------------------------------------------------------
 
@@ -57,11 +57,11 @@ class EngineStatus:
         self.last_seen = self._clock.monotonic()
 
     def engine_time(self) -> float:
-        """Returns the present time by the engine's clock, or a little earlier."""
+        """Returns the current time by the engine's clock. The estimate may be slightly early."""
         return self._clock.time() + (self._offset or 0.0)
 
     def on_event(self, time: float) -> None:
-        """Checks the clock offset against an event that just arrived; ``time`` is by the engine's clock."""
+        """Updates the clock offset if a new event's ``time`` shows that the engine's clock was set back."""
         offset = time - self._clock.time()
         if self._offset is not None and offset < self._offset - _STEP:
             self._set_offset(offset)
@@ -73,19 +73,22 @@ class EngineStatus:
             self._store.apply([ClockChanged(self.engine_time() - _STEP, self.node_id, self._primary)])
             self._agenda.relist(self._clock.monotonic())
 
-    # -- its part in the swarm --------------------------------------------------------------------------
+    # -- its role in the swarm --------------------------------------------------------------------------
 
     def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Starts a session. Raises the same errors as ``on_info``."""
+        """Processes the first ``docker info`` of a new connection, and returns the updates to apply to the store.
+
+        Raises ``WrongEngine`` if the info came from another node's engine.
+        """
         self.mark_alive()
         inputs = self.on_info(info)
         self.first_at = self.engine_time() - PREFETCH_AGE if first else None
         return inputs
 
     def on_info(self, info: EngineInfo) -> list[Input]:
-        """Returns the inputs derived from the engine's info.
+        """Processes a ``docker info`` response, and returns the updates to apply to the store.
 
-        Raises ``WrongEngine`` if it is not the expected engine.
+        Raises ``WrongEngine`` if the info came from another node's engine.
         """
         if self._expected_node_id and info.swarm.node_id != self._expected_node_id:
             raise self._wrong_engine_error(info)
@@ -107,10 +110,10 @@ class EngineStatus:
         return inputs
 
     def _wrong_engine_error(self, info: EngineInfo) -> WrongEngine:
-        """Returns the error for reaching another node's engine.
+        """Returns the error for a connection that reached a different node's engine.
 
-        Host names may clash, a mapping may be wrong, or a machine may run two engines. One node's rows must never
-        appear under another's name.
+        Host names may clash, the user's SSH settings for a node may be wrong, or a machine may run two engines. One
+        node's objects must never appear under another node's name.
         """
         nodes = self._store.snapshot.nodes
         expected = nodes.get(self._expected_node_id)
@@ -119,10 +122,12 @@ class EngineStatus:
         if actual is not None and expected is not None and actual.hostname == expected.hostname:
             return WrongEngine(
                 f"This is another node named {name}: {actual.id[:12]}, not {self._expected_node_id[:12]}.",
-                hint="If the machine has joined anew since, docker node rm takes the old entry away; if two machines"
-                " have one name, set the host of each in the mapping.",
+                hint=(
+                    "If the machine has rejoined the swarm, remove the old entry with docker node rm; "
+                    "if two machines share a name, set the host of each in the SSH settings."
+                ),
             )
-        hint = "Set its host in the mapping."
+        hint = "Set its host in the SSH settings."
         if actual is not None:
             return WrongEngine(f"This is the engine of {actual.name}, not of {name}.", hint=hint)
         if info.swarm.node_id:
@@ -130,17 +135,18 @@ class EngineStatus:
             return WrongEngine(f"This is node {other} of another swarm, not {name}.", hint=hint)
         if info.swarm.state in _STATES_WITHOUT_NODE_ID:
             status, help = _STATES_WITHOUT_NODE_ID[info.swarm.state]
-            return WrongEngine(f"The engine does not know its node yet: it {status}.", hint=help)
+            return WrongEngine(f"The engine has no node ID yet: it {status}.", hint=help)
         named = f" {info.name}" if info.name and info.name != name else ""
         return WrongEngine(
-            f"This is an engine{named} that is in no swarm, not {name}'s.",
-            hint="It may be stopping or starting; of several engines there the mapping can name the socket.",
+            f"This engine{named} is not in a swarm, so it is not {name}'s.",
+            hint=(
+                "It may be stopping or starting. If the machine runs several engines, "
+                "set the socket in the SSH settings."
+            ),
         )
 
     def may_be_stopping(self, info: EngineInfo) -> bool:
-        """Returns whether a known swarm member reports that it is not in a swarm, possibly only because it is being
-        stopped.
-        """
+        """Returns whether the engine may be shutting down: it was a swarm member, but now reports that it is not."""
         known = self._store.snapshot.engine
         was = known.swarm.state if known is not None and self._primary else ""
         if was in ("", "inactive") or info.swarm.state not in ("", "inactive"):
@@ -152,7 +158,7 @@ class EngineStatus:
         return now - self._left_since < _LEAVE_GRACE
 
     def confirm_running(self) -> None:
-        """Trusts the engine's reports from now on, since it accepts new connections."""
+        """Records that the engine accepted a new connection, which proves that it is not shutting down."""
         self._left_since = float("-inf")
 
     def _role(self, info: EngineInfo) -> list[Input]:

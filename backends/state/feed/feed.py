@@ -1,4 +1,4 @@
-"""Feeds one engine into the store: connects, follows events, runs queries, and reconnects after a loss."""
+"""Keeps the store up to date with one engine: connects, follows events, runs queries, and reconnects after a loss."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ CLOSE_TIMEOUT = 2.0
 
 
 class Feed:
-    """Connects one engine to the store.
+    """Keeps the store up to date with one engine's objects and events.
 
     The ``primary`` engine is the one the program was started on, and the only one queried about the whole swarm.
     """
@@ -50,8 +50,8 @@ class Feed:
         rand: Callable[[], float] = random.random,
         engine_count: Callable[[], int] = lambda: 1,
     ) -> None:
-        """``node_id`` is the node of a non-primary engine, ``rand`` returns a number in [0, 1), and ``engine_count``
-        the number of followed engines.
+        """``node_id`` identifies the node of a non-primary engine. ``rand`` returns a number in [0, 1), and
+        ``engine_count`` returns the number of monitored engines.
         """
         self.engine = engine
         self._store, self._clock, self._rand = store, clock, rand
@@ -75,9 +75,10 @@ class Feed:
         self._has_connected = False
         self._up_since: float | None = None
         self.wrong_engine: WrongEngine | None = None
-        """Set while another node's engine responds, which must not be used under this node's name."""
+        """Set while the connection reaches a different node's engine, whose data must not be attributed to this node.
+        """
 
-    # -- from outside -----------------------------------------------------------------------------------
+    # -- public -----------------------------------------------------------------------------------------
 
     def start(self) -> None:
         """Starts connecting in the background."""
@@ -86,7 +87,7 @@ class Feed:
             self._main = asyncio.create_task(self._run(), name=f"feed {self.engine.endpoint}")
 
     def watch(self, interest: Interest) -> None:
-        """Sets what the screen needs now."""
+        """Sets which data to keep up to date for the current screen."""
         if interest != self.agenda.interest:
             self.agenda.watch(interest)
             self._timer.wake()
@@ -129,7 +130,7 @@ class Feed:
                 problem = error
             except Exception as error:
                 _log.exception("the feed of %s failed", self.engine.endpoint)
-                problem = BackendError(f"Something unexpected happened: {error}", original=repr(error))
+                problem = BackendError(f"Unexpected error: {error}", original=repr(error))
             # A session that ends at once is one more failure, not a new loss.
             lasted = self._up_since is not None and self._clock.monotonic() - self._up_since > MAX_WAIT
             attempt = 1 if lasted else attempt + 1
@@ -146,7 +147,7 @@ class Feed:
             await self._retry.wait(wait)
 
     async def _session(self) -> None:
-        """Runs one connection until it is lost, then raises the reason."""
+        """Runs one connection until it is lost, then raises the error that ended it."""
         self._up_since = None
         await self.engine.connect()
         info = await self.engine.info()
@@ -195,10 +196,10 @@ class Feed:
     async def _wait_for(self, broken: asyncio.Future[None]) -> None:
         await broken
 
-    # -- asking -----------------------------------------------------------------------------------------
+    # -- queries ----------------------------------------------------------------------------------------
 
     async def _dispatch(self, broken: asyncio.Future[None]) -> None:
-        """Sends each request when it is due, in a task of its own, so that one that hangs delays no other."""
+        """Sends each query when due, in its own task, so that a hung query does not delay the others."""
         while True:
             now = self._clock.monotonic()
             soonest, due = self.agenda.next(now, self._store.snapshot)
@@ -221,14 +222,14 @@ class Feed:
             if not broken.done():
                 broken.set_exception(error)
         except Exception as error:
-            _log.exception("asking %s for %s failed", self.engine.endpoint, query)
-            self._fetcher.problem = f"Something unexpected happened: {error}"
+            _log.exception("querying %s for %s failed", self.engine.endpoint, query)
+            self._fetcher.problem = f"Unexpected error: {error}"
             self.agenda.on_failure(query, self._clock.monotonic())
             self._publish_problem()
         finally:
             self._timer.wake()
 
-    # -- how we stand -----------------------------------------------------------------------------------
+    # -- connection state -------------------------------------------------------------------------------
 
     def _make_link(self, state: LinkState, *, problem: str = "", hint: str = "") -> Link:
         same = state is self._link.state
@@ -247,7 +248,7 @@ class Feed:
         self._store.apply([LinkChanged(link, self._node_id)])
 
     def _publish_problem(self) -> None:
-        """Publishes the current problem of a link that is still live."""
+        """Updates the error shown for the engine connection, if the error has changed and the connection is up."""
         problem = self._status.problem or self._watchdog.problem or self._listener.problem or self._fetcher.problem
         if self._link.state is LinkState.LIVE and self._link.problem != problem:
             self._publish_link(self._make_link(LinkState.LIVE, problem=problem))

@@ -1,4 +1,4 @@
-"""Sends the agenda's queries to one engine and applies the responses to the store."""
+"""Sends the scheduled queries to one engine and applies the responses to the store."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ _FOLD_BATCH_SIZE = 250
 
 
 class Fetcher:
-    """Runs one engine's queries. Records the engine's clock offset and whether its swarm is unavailable."""
+    """Sends queries to one engine, applies the responses to the store, and records any failures."""
 
     def __init__(self, engine: Engine, store: Store, agenda: Agenda, clock: Clock, status: EngineStatus) -> None:
         self._engine, self._store, self._agenda, self._clock = engine, store, agenda, clock
@@ -66,7 +66,7 @@ class Fetcher:
         self._in_flight: list[float] = []
         """Start time of each in-flight query."""
         self.problem = ""
-        """Message explaining why a query fails although the engine is reachable; empty if none does."""
+        """Error message for a query that fails although the engine is reachable; empty if there is none."""
         self._problem_of: dict[Kind, str] = {}
 
     def reset(self) -> None:
@@ -81,8 +81,8 @@ class Fetcher:
     async def fetch(self, fetch: EngineQuery) -> BackendError | None:
         """Runs a query and applies its response. Raises ``WrongEngine``.
 
-        Returns an error that may mean that the engine itself is unreachable; if it is not, the caller passes the error
-        to :meth:`on_unanswered`. All other errors are handled here.
+        Returns the error if it suggests that the engine is unreachable. If the engine turns out to be reachable, the
+        caller passes the error to :meth:`on_unanswered`. All other errors are handled here.
         """
         try:
             await self._send_limited(fetch)
@@ -110,7 +110,7 @@ class Fetcher:
             self._agenda.on_failure(fetch, now)
             self._agenda.mark([Dirty(Kind.SERVICE, "whole")], self._store.snapshot, now)
         except BackendError as error:
-            _log.warning("%s does not answer %s: %s", self._engine.endpoint, fetch.kind.value, error.original)
+            _log.warning("%s: %s query failed: %s", self._engine.endpoint, fetch.kind.value, error.original)
             self._record_failure(fetch, error)
         else:
             if self._problem_of.pop(fetch.kind, None) is not None:
@@ -123,9 +123,9 @@ class Fetcher:
         self._engine.report_slow(since)
 
     def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
-        """Records that a query failed although the engine is reachable.
+        """Handles a query that timed out or was disconnected although the engine still answers pings.
 
-        A slow connection explains that, and is reported separately.
+        A swarm query that times out marks the swarm as unavailable. On a slow connection, the query is only retried.
         """
         if self._clock.monotonic() < self._agenda.slow_until:
             self._agenda.on_failure(query, self._clock.monotonic())
@@ -161,7 +161,7 @@ class Fetcher:
                 async with clock_timeout(self._clock, limit, lambda: self._engine.budget.transfer_seconds):
                     await self._send(query)
             except TimeoutError as error:
-                raise TimedOut(f"The engine does not list its {query.kind.value}s in time.") from error
+                raise TimedOut(f"The engine did not list its {query.kind.value}s in time.") from error
 
     async def _send(self, query: EngineQuery) -> None:
         sent_at, at = self._clock.monotonic(), self.status.engine_time() - _MARGIN
@@ -215,9 +215,9 @@ class Fetcher:
                 self._agenda.tasks.on_response(tuple(query.scope.services), size, services, now)
 
     async def _fold(self, listing: Listing) -> list[str]:
-        """Applies a listing and returns the IDs that changed.
+        """Merges a list of objects from the engine into the snapshot, and returns the IDs of those that changed.
 
-        A long listing that must be compared with the snapshot is folded in batches, to keep the keyboard responsive.
+        A long list is merged in batches, to keep the keyboard responsive.
         """
         kind, count = listing.kind, len(listing.items)
         batched = listing.complete and kind is not Kind.TASK and kind in self._store.snapshot.listed
@@ -238,7 +238,7 @@ class Fetcher:
         return had and not any(isinstance(n, Network) and n.is_swarm for n in items)
 
     def _with_node_id(self, items: Sequence[Value]) -> Sequence[Value]:
-        """Sets the node of local objects; an engine that has just joined may not report it yet."""
+        """Sets the node ID on node-local objects, since an engine that has just joined may not report its ID yet."""
         node_id = self.status.node_id
         first = next(iter(items), None)
         if not isinstance(first, (Container, Volume, Image)) or first.node_id == node_id:

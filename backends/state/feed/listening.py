@@ -1,4 +1,4 @@
-"""Reads one engine's event stream without losing events, and folds them in small batches."""
+"""Reads one engine's event stream without losing events, and applies them to the store in small batches."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from backends.state.fold.inputs import EngineEvents, Gap
 from backends.state.store import Store, identity
 from backends.state.wording import duration
 
-#: Seconds between event folds; a single event is folded immediately. After ``MANY`` events at once, the next batch is
-#: collected for longer, since each fold copies the maps that it changes.
+#: Seconds between applying batches of events; a single event is applied immediately. After ``MANY`` events at once, the
+#: next batch is collected for longer, since each batch copies the snapshot maps that it changes.
 BATCH, LARGE_BATCH, MANY = 0.05, 0.1, 20
-#: After ``FLOOD_FOLDS`` such folds in a row, events are collected for ``FLOOD_BATCH`` seconds. At most ``MAX_PER_FOLD``
-#: are folded at once, since folding blocks keyboard input.
+#: After ``FLOOD_FOLDS`` large batches in a row, events are collected for ``FLOOD_BATCH`` seconds. At most
+#: ``MAX_PER_FOLD`` are applied at once, since applying them blocks keyboard input.
 FLOOD_FOLDS, FLOOD_BATCH, MAX_PER_FOLD = 10, 0.5, 800
-#: Seconds for which small folds do not end a flood: a throttled stream is read in bursts, each with a small tail.
+#: Seconds for which small batches do not end a flood: a throttled stream is read in bursts, each with a small tail.
 LULL = 0.3
 #: Seconds of history in the first replay: the last hour is worth showing, as far as the engine still has it.
 HISTORY = 3600.0
@@ -36,7 +36,7 @@ OVERLAP = 5.0
 REPLAY_WITHIN = 2.0
 #: Seconds until the next attempt to open a stream.
 RETRY_DELAY = 5.0
-NO_EVENTS = "No events arrive: the engine opens no stream of them; lists are read every few seconds instead."
+NO_EVENTS = "No events: the engine's event stream does not open; lists are polled every few seconds instead."
 #: Number of events that an engine keeps (moby daemon/events: eventsLimit), and the larger number remembered here.
 _ENGINE_EVENT_LIMIT, _REMEMBERED = 256, 512
 
@@ -54,41 +54,44 @@ class EventListener:
         on_dirty: Callable[[], None],
         on_problem: Callable[[], None],
     ) -> None:
-        """``on_dirty`` is called when there is something new to query, ``on_problem`` when ``problem`` changes."""
+        """``on_dirty`` is called when events make data stale, and ``on_problem`` when ``problem`` changes."""
         self._engine, self._store, self._agenda, self._clock = engine, store, agenda, clock
         self._status, self._on_dirty, self._on_problem = status, on_dirty, on_problem
         self.problem = ""
-        """Message if no events arrive although the engine responds, else empty."""
+        """Error message if the engine responds but its event stream does not work; otherwise empty."""
         self._pending: list[Event] = []
         self._large_folds, self._large_fold_at = 0, 0.0
-        """Number of consecutive large folds, and the time of the last one."""
+        """Number of consecutive large event batches, and the time of the last one."""
         self._timer = WakeableTimer(clock)
         self._newest = self._newest_of_swarm = 0.0
-        """Times of the newest local event and the newest swarm event, each by its own clock."""
+        """Timestamps of the newest local event and the newest swarm event, each by the clock that produced it."""
         self._seen: dict[object, bool] = {}
-        """Identities of this engine's newest events, more than it can replay.
+        """Keys of recent events, for recognising replays. Holds more events than the engine's replay buffer.
 
-        True for local events, false for swarm events.
+        The value is true for local events and false for swarm events.
         """
         self._unindexed: deque[Event] = deque(maxlen=_REMEMBERED)
-        """Newest events not yet in ``_seen``, which is needed only after a reconnect."""
+        """Newest events that have not been added to ``_seen`` yet. ``_seen`` is needed only after a reconnect."""
         self._was_down = False
-        """True if nothing listened at the engine's socket since the last session."""
+        """True if the engine has been down (not listening on its socket) since the previous connection."""
         self._last_session_end = 0.0
-        """Engine time of the end of the last session; 0 before the first."""
+        """Time at which the previous event stream ended, by the engine's clock; 0 before the first connection."""
         self._seen_again = False
-        """True if this session's replay had known events."""
+        """True if the past events that the engine replayed on this connection included some already seen."""
         self._listed_until = 0.0
-        """Engine time up to which this session's listings include all changes."""
+        """Time, by the engine's clock, up to which the object lists fetched on this connection reflect all changes."""
         self._replay_until = 0.0
         self._possible_gap_since: float | None = None
-        """Start of the time in which events may be missing, until the replay has shown that none are."""
+        """Start of a period in which events may have been missed.
+
+        Cleared once the past events that the engine replays after a reconnect prove that none were.
+        """
 
     async def listen(self) -> None:
-        """Reads until the stream ends, then raises the reason.
+        """Reads events until the stream ends, then raises the error that ended it.
 
-        An engine that opens no stream may still serve everything else. That is reported, lists are polled more often,
-        and the stream is retried indefinitely.
+        An engine whose event stream cannot be opened may still serve other requests. In that case the problem is
+        reported, lists are polled more often, and the stream is retried indefinitely.
         """
         self._set_problem("")
         while True:
@@ -100,7 +103,7 @@ class EventListener:
                 why = self._engine.shared.saturation_reason if self._engine.shared is not None else ""
                 if not why:
                     raise
-                self._set_problem(f"No events arrive: {why}; lists are read every few seconds instead.")
+                self._set_problem(f"No events: {why}; lists are polled every few seconds instead.")
             await self._clock.sleep(RETRY_DELAY)
 
     def _set_problem(self, problem: str) -> None:
@@ -133,10 +136,10 @@ class EventListener:
                         await self._clock.sleep(FLOOD_BATCH)
             finally:
                 self._last_session_end = self._status.engine_time()
-        raise Disconnected("The engine ended the stream of events.")
+        raise Disconnected("The engine ended the event stream.")
 
     async def deliver(self) -> None:
-        """Folds events as they arrive, at most every ``BATCH`` seconds."""
+        """Applies events to the store as they arrive, at most once every ``BATCH`` seconds."""
         while True:
             if self._possible_gap_since is not None and self._replay_until:
                 await self._timer.wait(max(0.0, self._replay_until - self._clock.monotonic()))
@@ -157,7 +160,7 @@ class EventListener:
             await self._clock.sleep(LARGE_BATCH if self._large_folds else BATCH)
 
     def flush(self, max_events: int | None = None) -> None:
-        """Folds the events read so far, or only the first ``max_events``."""
+        """Applies the buffered events to the store, up to ``max_events`` if given."""
         if not self._pending:
             return
         batch = self._pending[:max_events]
@@ -182,7 +185,7 @@ class EventListener:
             self._on_dirty()
 
     def _remember(self, events: Sequence[Event]) -> float | None:
-        """Remembers events for a reconnect; returns the time of the newest local one."""
+        """Remembers events so that they are recognised if replayed; returns the time of the newest local event."""
         engine = EventSource.ENGINE
         engine_events = [e for e in events if e.source is engine]
         self._unindexed += engine_events
@@ -192,7 +195,7 @@ class EventListener:
         return newest
 
     def _seen_events(self) -> dict[object, bool]:
-        """Updates and returns ``_seen``."""
+        """Returns the keys of the recently received events, updating the index first."""
         self._seen.update({identity(e): e.scope != "swarm" for e in self._unindexed})
         self._unindexed.clear()
         if len(self._seen) > 2 * _REMEMBERED:
@@ -207,15 +210,15 @@ class EventListener:
         )
 
     def went_down(self) -> None:
-        """Records that nothing listens on the engine's socket, so the next listener is a new process."""
+        """Records that the engine stopped listening on its socket, so the next connection reaches a new process."""
         self._was_down = True
 
     def _check_continuity(self, replayed: Sequence[Event]) -> None:
-        """Decides whether the engine is still the same process.
+        """Checks whether the events replayed after a reconnect overlap with those already seen, so that none were
+        missed.
 
-        A single known event proves it, since an engine replays everything it kept after that event. It must be a local
-        event: swarm events carry the time at which the swarm recorded them, and a restarted manager reads and reports
-        them again.
+        One previously seen event is proof, since an engine replays all later events that it has buffered. The event
+        must be local: swarm events keep the swarm's timestamp, and a restarted manager reports them again.
         """
         seen = self._seen_events()
         known = [e for e in replayed if identity(e) in seen]
@@ -226,21 +229,22 @@ class EventListener:
             self._resolve_gap(continuous=self._swarm_events_suffice(new), before=replayed)
 
     def _swarm_events_suffice(self, new: int) -> bool:
-        """Returns whether known swarm events are enough to prove continuity.
+        """Returns whether the swarm-scoped events replayed after a reconnect prove that no events were missed.
 
-        They are if the engine was never down and ``new`` later events have pushed all known local ones out of its
-        buffer.
+        ``new`` is the number of replayed events that were not seen before. The proof holds if other replayed events
+        were seen before, the engine was never down, and the new events have pushed all known local events out of its
+        replay buffer.
         """
         retained = islice(reversed(self._seen_events().values()), max(0, _ENGINE_EVENT_LIMIT - new))
         return self._seen_again and not self._was_down and not any(retained)
 
     def _resolve_gap(self, *, continuous: bool, before: Sequence[Event] = ()) -> None:
-        """Reports a gap unless the replay has shown that no events are missing."""
+        """Adds an "events may be missing" marker to the event log after a reconnect, unless ``continuous`` is true."""
         since, self._possible_gap_since = self._possible_gap_since, None
         self._was_down = False
         if continuous or since is None:
             return
         end = min((e.time for e in before), default=self._status.engine_time())
         end = max(end, since)
-        text = f"events of {duration(end - since)} may be missing: the engine no longer has them, or was restarted"
+        text = f"{duration(end - since)} of events may be missing: the engine no longer has them, or was restarted"
         self._store.apply([Gap(since, end, self._status.node_id, text)])

@@ -1,7 +1,7 @@
-"""Engine queries and the polling interval of each kind.
+"""Docker API queries, and how often each kind of object is polled.
 
-The idle budget for a swarm of 1,000 services and 10,000 tasks is one request and 100 kB per second. Each kind's share
-is its bytes per second below: small responses may be frequent, large ones must be rare.
+The idle budget for a swarm of 1,000 services and 10,000 tasks is one request and 100 kB per second. Each kind gets a
+share of it in bytes per second, so small responses are polled often and large ones rarely.
 """
 
 from __future__ import annotations
@@ -35,14 +35,16 @@ FEW_IDS = 300
 
 
 class PollRate(NamedTuple):
-    """Refresh rate of a kind: ``rate`` bytes a second, between ``shortest`` and ``longest`` seconds."""
+    """Polling budget for one kind of object. ``rate`` is in bytes per second; ``shortest`` and ``longest`` bound the
+    polling interval, in seconds.
+    """
 
     rate: float
     shortest: float
     longest: float
 
     def interval(self, size: int) -> float:
-        """Returns the seconds between two full listings of ``size`` bytes."""
+        """Returns the polling interval in seconds for a full listing of ``size`` bytes."""
         return min(self.longest, max(self.shortest, size / self.rate))
 
 
@@ -96,10 +98,10 @@ TYPICAL_SIZE = {
 
 
 def prefer_full_listing(ids: int, typical: int, full_size: int) -> bool:
-    """Returns whether a full listing of ``full_size`` bytes costs no more than one of ``ids`` objects of ``typical``
-    bytes each.
+    """Returns whether to list all objects of a kind instead of filtering the request by ``ids`` IDs.
 
-    To filter, an engine scans all objects anyway.
+    The full list has ``full_size`` bytes, and one object about ``typical`` bytes. The engine scans all objects in
+    either case.
     """
     return ids > FEW_IDS and ids * typical * 4 > full_size
 
@@ -108,9 +110,10 @@ NEVER = float("-inf")
 
 
 class EngineQuery(NamedTuple):
-    """A request to an engine.
+    """A Docker API request for the objects of one kind.
 
-    ``scope`` is ``None`` for a full listing; ``network`` requests one network's endpoints.
+    ``scope`` limits it to certain IDs; ``None`` lists all objects. If ``network`` is set, that network is inspected
+    instead.
     """
 
     kind: Kind
@@ -131,7 +134,7 @@ class EngineQuery(NamedTuple):
 
 @dataclass(slots=True)
 class PollState:
-    """Request times of one kind, and the reasons to query it again. Times are monotonic seconds."""
+    """Polling state for one kind of object: its request times and pending changes. Times are monotonic seconds."""
 
     sent_at: float = NEVER
     full_at: float = NEVER
@@ -140,16 +143,19 @@ class PollState:
     """True if a full listing is due immediately."""
     needs_full_since: float = NEVER
     needs_full_newest: float = NEVER
-    """Time of the latest reason for a full listing; a response that covers the first reason may miss this one."""
+    """Time of the latest change that required a full listing. An in-flight response may not include that change."""
     dirty: dict[str, float] = field(default_factory=dict)
-    """IDs reported by events, with the time of the first event."""
+    """IDs of the objects to refetch, each with the time of the first event that reported a change."""
     newest: dict[str, float] = field(default_factory=dict)
-    """Like ``dirty``, with the time of the latest event; a response that covers the first event may miss this one."""
+    """Time of the latest event for each ``dirty`` ID. An in-flight response may not include that event's change."""
     maybe_urgent: set[str] = field(default_factory=set)
-    """The ``dirty`` IDs that may be new or on screen. During a flood there are thousands of others."""
+    """The IDs in ``dirty`` whose objects may be new or on screen.
+
+    They are tracked separately because ``dirty`` can hold thousands of IDs during a flood of events.
+    """
     event_count: int = 0
     previous_event_count: int = 0
-    """Events since the last request, and between the last two requests."""
+    """Number of events between the last two requests; ``event_count`` counts those since the last request."""
     busy: bool = False
     size: int = 0
     took: float = 0.0
@@ -159,7 +165,7 @@ class PollState:
 
     @property
     def flooded(self) -> bool:
-        """True if a flood of events preceded the last request and another is pending."""
+        """True while events keep arriving so fast that more than ``BACKLOG`` objects are waiting to be refetched."""
         return min(self.previous_event_count, len(self.dirty)) > BACKLOG
 
     def request_full(self, now: float) -> None:
@@ -168,7 +174,7 @@ class PollState:
         self.needs_full_newest = now
 
     def settle_all(self, settled: float) -> None:
-        """Records a request for a full listing. Another is needed only for changes after ``settled``."""
+        """Records that all objects of this kind were requested, which covers changes up to time ``settled``."""
         self.settle(tuple(self.dirty), settled)
         self.needs_full = self.needs_full and self.needs_full_newest > settled
         self.needs_full_since = self.needs_full_newest
@@ -180,7 +186,7 @@ class PollState:
         self.event_count += 1
 
     def settle(self, ids: Iterable[str], settled: float) -> None:
-        """Records a request for these objects. They become clean, unless they changed after ``settled``."""
+        """Removes ``ids`` from the objects to refetch, except those that changed again after the time ``settled``."""
         for id in ids:
             if (newest := self.newest.pop(id, self.dirty.get(id))) is None:
                 continue
@@ -191,7 +197,7 @@ class PollState:
                 self.maybe_urgent.discard(id)
 
     def clean(self) -> None:
-        """Forgets all reported changes."""
+        """Forgets which objects were waiting to be refetched."""
         self.dirty.clear()
         self.newest.clear()
         self.maybe_urgent.clear()

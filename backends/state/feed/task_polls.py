@@ -1,4 +1,4 @@
-"""Polls tasks, which send no events: chooses the services whose tasks are read next."""
+"""Schedules the polling of tasks, which emit no events, by choosing the services to poll next."""
 
 from __future__ import annotations
 
@@ -22,27 +22,27 @@ _COALESCE_WINDOW = 0.4
 
 
 class TaskPolls:
-    """Read times of each service's tasks, and the services that are followed closely."""
+    """Tracks when each service's tasks were polled, and which services need frequent polling."""
 
     def __init__(self) -> None:
         self._read: dict[str, float] = {}
         self._hot: dict[str, float] = {}
         self._dirty: dict[str, float] = {}
-        """Services reported by an event, with the time from which they are due."""
+        """Time at which to poll each service that an event reported as changed."""
         self._newest: dict[str, float] = {}
-        """The same services with the time of the newest event."""
+        """Time of the newest event for each service in ``_dirty``."""
         self._backlog_sent_at = float("-inf")
         self._unchanged: dict[str, int] = {}
         self._size = 0.0
-        """Average bytes of one service's tasks."""
+        """Average response size in bytes for one service's tasks."""
 
     @property
     def backlogged(self) -> bool:
-        """True while more services have changed than are read at once."""
+        """True while more than ``MANY_SERVICES`` changed services are waiting for their tasks to be polled."""
         return len(self._dirty) > MANY_SERVICES
 
     def mark_dirty(self, services: Iterable[str], now: float) -> None:
-        """Records that these services changed: their tasks are read soon, and frequently for a while."""
+        """Marks services as changed, so that their tasks are polled soon and then frequently for a while."""
         for id in services:
             if len(self._hot) < MAX_HOT or id in self._hot:
                 self._hot[id] = now + ROLLOUT
@@ -51,7 +51,7 @@ class TaskPolls:
             self._newest[id] = now
 
     def pace(self, services: int, rate: PollRate = TASKS_VISIBLE) -> float:
-        """Returns the seconds between two reads of the tasks of this many services."""
+        """Returns the seconds between task polls when ``services`` services are polled together."""
         size = (self._size or 5.0 * TYPICAL_SIZE[Kind.TASK]) * min(services, MAX_SERVICES)
         return rate.interval(int(size))
 
@@ -60,8 +60,8 @@ class TaskPolls:
     ) -> tuple[float | None, tuple[str, ...]]:
         """Returns (time of the next poll, services to query then), or ``(None, ())`` if there is nothing to poll.
 
-        ``seen`` are the services whose tasks are on screen. While ``flooded`` with service changes, only those and the
-        services short of replicas are read: the others would change again before their turn.
+        ``seen`` contains the services whose tasks are on screen. ``flooded`` means that services change faster than all
+        of them can be polled; polling is then limited to the services in ``seen`` and those with missing replicas.
         """
         self._hot = {id: end for id, end in self._hot.items() if end > now}
         services = snapshot.services
@@ -116,7 +116,7 @@ class TaskPolls:
         self._settle(services, now)
 
     def on_response(self, services: tuple[str, ...], size: int, changed: frozenset[str], now: float) -> None:
-        """Records a response; ``changed`` are the services whose tasks differ from before."""
+        """Records a task list of ``size`` bytes for ``services``; ``changed`` are those whose tasks have changed."""
         if services:
             self._size = size / len(services)
         for id in services:
@@ -128,13 +128,17 @@ class TaskPolls:
                 self._unchanged[id] = self._unchanged.get(id, 0) + 1
 
     def all_read(self, snapshot: Snapshot, now: float) -> None:
-        """Records a response with all tasks that was requested at ``now``."""
+        """Records that a full task listing, requested at time ``now``, has been received."""
         for id in snapshot.services:
             self._read[id] = now
         self._settle(tuple(self._dirty), now)
 
     def _settle(self, services: Iterable[str], sent_at: float) -> None:
-        """Clears changes older than the request. The response may miss newer ones, and those from just before it."""
+        """Marks the services' tasks as up to date as of a request sent at ``sent_at``.
+
+        A service that changed later, or just before the request, stays due, because the response may not include that
+        change.
+        """
         for id in services:
             newest = self._newest.pop(id, NEVER)
             if newest > sent_at - DEBOUNCE / 5:
@@ -143,14 +147,14 @@ class TaskPolls:
                 self._dirty.pop(id, None)
 
     def forget(self, known: Mapping[str, Service]) -> None:
-        """Forgets services that were removed."""
+        """Drops the polling state of services that are not in ``known``."""
         for store in (self._dirty, self._newest, self._read, self._unchanged):
             from_events = store is self._dirty or store is self._newest
             for id in [i for i in store if i not in known and (from_events or i not in self._hot)]:
                 del store[id]
 
     def reset(self) -> None:
-        """Makes every service due, e.g. after a lost connection."""
+        """Marks every service as due for polling, e.g. after a lost connection."""
         self._read.clear()
 
 

@@ -1,4 +1,4 @@
-"""Checks whether an engine still responds, and provides the message to show in the meantime."""
+"""Detects an unresponsive engine, and provides the status message to show while waiting for it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ IDLE_BEFORE_PING = 10.0
 BUSY_BEFORE_PING = 4.0
 #: Ping timeouts in seconds: until the engine is reported as unresponsive, and then until it counts as lost.
 FIRST_PING_TIMEOUT, PING_TIMEOUT = 2.0, 5.0
-NOT_RESPONDING = "The engine does not answer just now."
+NOT_RESPONDING = "The engine is not responding."
 SLOW = "The connection to the engine is slow."
 #: Bytes on a shared connection within a few seconds that indicate a response in transit; keepalives alone are fewer.
 _MIN_PROGRESS_BYTES = 1000
@@ -28,11 +28,11 @@ class _Received(NamedTuple):
     """Amount of data received from an engine so far."""
 
     read: int
-    """Bytes of complete responses and of streams."""
+    """Bytes received in complete responses and on streams."""
     parts: int
-    """Number of partial reads."""
+    """Number of times that part of a response was received."""
     shared_bytes: int
-    """Bytes received over a shared connection, read or not."""
+    """Bytes received over the underlying SSH connection, including those not consumed yet."""
 
     def more_than(self, before: _Received) -> bool:
         """Returns whether anything arrived since ``before``, even part of a response."""
@@ -53,8 +53,8 @@ class EngineWatchdog:
     ) -> None:
         """``on_change`` is called when ``problem`` changes.
 
-        ``min_idle`` returns how long one of many engines may be idle before a ping. Broken connections are detected
-        elsewhere; this only catches hung engines.
+        ``min_idle`` returns the minimum idle time before a ping, for when many engines are monitored. The watchdog only
+        detects hung engines; broken connections are detected elsewhere.
         """
         self._min_idle = min_idle
         self._engine, self._clock, self._status, self._fetcher = engine, clock, status, fetcher
@@ -77,11 +77,10 @@ class EngineWatchdog:
         return _Received(budget.bytes, budget.parts, shared.received if shared is not None else 0)
 
     async def ping(self, limit: float = PING_TIMEOUT) -> bool:
-        """Returns whether the engine responds, or sends any other data, within ``limit`` seconds, regardless of its
-        swarm.
+        """Pings the engine; returns whether it sends a response or any other data within ``limit`` seconds.
 
-        If the shared connection has no free session for the ping, the engine counts as alive: the connection's owner
-        reports a loss.
+        The state of its swarm does not matter. If the SSH connection has no free session for the ping, the engine
+        counts as alive; the SSH layer reports a lost connection itself.
         """
         sent_at, before = self._clock.monotonic(), self._received()
         try:
@@ -126,4 +125,4 @@ class EngineWatchdog:
 
 
 def unresponsive_error() -> TimedOut:
-    return TimedOut("The engine does not answer any more.", hint="It may hang, or the connection may be cut.")
+    return TimedOut("The engine stopped responding.", hint="It may be hung, or the connection may be broken.")

@@ -1,4 +1,4 @@
-"""Draft of the next snapshot: each map that is touched is copied once, however many inputs touch it."""
+"""Mutable draft of the next snapshot. Each map is copied once, on its first write."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ _BY_NODE: dict[Kind, Grouping[Any]] = {kind: Grouping(lambda one: (one.node_id,)
 
 
 class _Fields(dict[str, Any]):
-    """Fields of a snapshot by name, some of them replaced."""
+    """A snapshot's fields by name, with overrides for the changed ones."""
 
     def __init__(self, base: Snapshot) -> None:
         self._base = base
@@ -95,24 +95,24 @@ class _Fields(dict[str, Any]):
 
 
 def writable(source: Mapping[K, V]) -> dict[K, V]:
-    """Copies a map for changes; fast for the proxies that snapshots are made of."""
+    """Returns a mutable copy of a mapping. Has a fast path for the mapping proxies in snapshots."""
     return source.copy() if isinstance(source, MappingProxyType) else dict(source)
 
 
 class SnapshotDraft:
-    """Changes to one snapshot, with the resulting events and the objects to query."""
+    """Pending changes to a snapshot, with the events that they produce and the objects to refetch."""
 
     def __init__(self, base: Snapshot) -> None:
         self.base = base
         self.events: list[Event] = []
         self.dirty: set[Dirty] = set()
         self.replaying = False
-        """True while the events being folded are older than the session."""
+        """True while applying past events that the engine replays on connecting."""
         self._maps: dict[str, dict[Any, Any]] = {}
         self._values: dict[str, Any] = {}
         self._fields = _Fields(base)
         self.field = self._fields.__getitem__
-        """Returns a field of the changed snapshot."""
+        """Returns a snapshot field by name, including pending changes."""
         self._written: dict[Kind, set[str]] = defaultdict(set)
         """IDs of the objects that were stored or removed."""
         self._keys: set[Key] = set()
@@ -129,8 +129,11 @@ class SnapshotDraft:
     def get(self, kind: Kind, id: str) -> Value | None:
         return self.all(kind).get(id)
 
-    def maybe_on(self, kind: Kind, node_id: str) -> Iterable[str]:
-        """Returns a superset of the IDs of a node's local objects of a kind, without scanning other nodes."""
+    def candidate_ids_on(self, kind: Kind, node_id: str) -> Iterable[str]:
+        """Returns the IDs of the objects of ``kind`` that may be on a node.
+
+        The result includes all of that node's objects, and may include recently changed objects of other nodes.
+        """
         return self._written[kind].union(_BY_NODE[kind].ids(getattr(self.base, FIELDS[kind]), node_id))
 
     @property
@@ -154,36 +157,36 @@ class SnapshotDraft:
         return cast("Mapping[str, Task]", self.field("tasks"))
 
     def reported_at(self, key: Key) -> float | None:
-        """Returns the time at which an object was last reported individually; see ``Snapshot.as_of``."""
+        """Returns when an event or a filtered query last updated or removed the object; ``None`` if none has."""
         return cast("Mapping[Key, float]", self.field("as_of")).get(key)
 
     def listed(self, kind: Kind, node_id: str, swarm: bool = False) -> float | None:
-        """Returns the time of the last full listing of a kind on ``node_id`` or, with ``swarm``, of the whole swarm."""
+        """Returns when all objects of ``kind`` were last fetched from a node or, with ``swarm``, swarm-wide."""
         if swarm:
             return cast("Mapping[Kind, float]", self.field("listed")).get(kind)
         return cast("Mapping[tuple[Kind, str], float]", self.field("listed_on")).get((kind, node_id))
 
     def ahead(self, node_id: str) -> float:
-        """Returns the seconds by which a node's clock is ahead of ours, as far as known."""
+        """Returns the seconds by which a node's clock is ahead of the local clock; 0 if unknown."""
         clock = cast("Mapping[str, ClockOffset]", self.field("clocks")).get(node_id)
         return clock.significant if clock is not None else 0.0
 
     # -- changing ---------------------------------------------------------------------------------------
 
     def map(self, name: str) -> dict[Any, Any]:
-        """Returns a writable copy of one of the snapshot's maps."""
+        """Returns a writable copy of the snapshot's mapping field ``name``, such as ``services``."""
         mapping = self._maps.get(name)
         if mapping is None:
             mapping = self._maps[name] = self._fields[name] = writable(getattr(self.base, name))
         return mapping
 
     def set(self, name: str, value: object) -> None:
-        """Replaces a field that is not a map."""
+        """Sets a snapshot field that is not a mapping, such as ``swarm``."""
         if self.field(name) != value:
             self._values[name] = self._fields[name] = value
 
     def put(self, kind: Kind, id: str, value: Value, *, quiet: bool = False) -> None:
-        """Stores an object. ``quiet`` is for differences that are not worth reporting."""
+        """Adds or replaces an object. With ``quiet``, it is not reported as changed."""
         old = self.get(kind, id)
         if old is value:
             return
@@ -195,7 +198,7 @@ class SnapshotDraft:
             self._restack = _stack_of(old) != _stack_of(value)
 
     def fill(self, kind: Kind, items: Sequence[Value]) -> None:
-        """Stores objects of a kind that had none."""
+        """Bulk-inserts the objects of a kind that is currently empty."""
         by_id: dict[str, Value] = {item.id: item for item in items}  # type: ignore[attr-defined]
         self.map(FIELDS[kind]).update(by_id)
         self._written[kind].update(by_id)
@@ -207,7 +210,7 @@ class SnapshotDraft:
             self._restack = True
 
     def drop(self, kind: Kind, id: str) -> None:
-        """Removes an object, if it is there."""
+        """Removes an object if it exists."""
         if id in self.all(kind):
             old = self.map(FIELDS[kind]).pop(id)
             self._written[kind].add(id)
@@ -216,7 +219,10 @@ class SnapshotDraft:
                 self._restack = True
 
     def mark(self, key: Key, at: float) -> None:
-        """Records that ``key`` was reported individually at time ``at``."""
+        """Records that an event or a filtered query updated the object ``key`` at time ``at``.
+
+        This keeps a response to an older request from overwriting the newer state.
+        """
         previous = self.reported_at(key)
         if previous is None or previous < at:
             as_of = self.map("as_of")
@@ -233,15 +239,15 @@ class SnapshotDraft:
         self._kinds.add(key.kind)
 
     def listed_first(self, kind: Kind) -> None:
-        """Records that a kind was listed for the first time, even if the listing was empty."""
+        """Reports ``kind`` as changed because its objects were fetched for the first time, even if there are none."""
         self._kinds.add(kind)
 
     def link_changed(self) -> None:
-        """Records a change of a link, the engine's info or the manager problem."""
+        """Records a change in an engine's connection state, the engine info or ``Snapshot.manager_problem``."""
         self._links = True
 
     def touch(self, at: float) -> None:
-        """Records that the snapshot is at least as new as ``at``."""
+        """Advances the snapshot's timestamp to ``at``, unless it is already later."""
         if at > self.field("taken"):
             self._values["taken"] = self._fields["taken"] = at
 
@@ -261,7 +267,7 @@ class SnapshotDraft:
         return replace(self.base, **fields)
 
     def changes(self) -> Changes:
-        """Returns the differences. Call after ``snapshot``."""
+        """Returns the changes relative to the original snapshot. Must be called after ``snapshot``."""
         return Changes(frozenset(self._keys), frozenset(self._kinds), self._links, len(self.events))
 
     def _rebuild_stacks(self) -> None:

@@ -1,4 +1,4 @@
-"""Folds engine events: those that carry the new state are applied, the others mark objects to query again."""
+"""Applies Docker events to a snapshot. If an event lacks the new state, its object is marked for refetching."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from backends.state.fold.inputs import Dirty
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:
-    """Applies events in order.
+    """Applies Docker events to the snapshot draft, in order.
 
-    An event older than the known state of its object changes nothing, so duplicates are harmless. A ``replay`` marks
-    nothing dirty, since everything is listed afterwards anyway.
+    An event older than the known state of its object changes nothing, so duplicates are harmless. With ``replay``, no
+    object is marked for refetching, since everything is fetched afterwards anyway.
     """
     before = set(draft.dirty) if replay else None
     draft.replaying = replay
@@ -39,8 +39,9 @@ def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool =
 
 
 def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
-    """Removes an object of a kind whose IDs are never reused, and records the removal so that an in-flight listing does
-    not bring it back.
+    """Removes an object from the snapshot and records when, so that a response still in flight does not restore it.
+
+    Only for kinds whose IDs are never reused.
     """
     if draft.get(kind, id) is None:
         base = draft.listed(kind, event.node_id) or draft.listed(kind, "", swarm=True)
@@ -164,6 +165,9 @@ def _lacks_address(attachment: Attachment) -> bool:
 def _network(draft: SnapshotDraft, event: Event) -> None:
     action = base_action(event)
     if action == "destroy" and _left_node(draft, event):
+        if not _is_outdated(draft, event, Key(Kind.NETWORK, event.id)):
+            # A manager lists a removed network for as long as its own part exists, which may have brought it back.
+            draft.dirty.add(Dirty(Kind.NETWORK, "id", event.id, event.node_id))
         return
     if action in ("destroy", "remove"):
         _remove(draft, event, Kind.NETWORK, event.id)
@@ -174,10 +178,9 @@ def _network(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _left_node(draft: SnapshotDraft, event: Event) -> bool:
-    """Returns whether only this node's part of a swarm network was removed, which happens when its last task there
-    ends.
+    """Returns whether a swarm network was removed only from this node, as happens when its last task there ends.
 
-    An engine that cannot see the swarm knows only that part of the network.
+    An engine without access to the swarm state knows only its local instance of the network.
     """
     network = draft.networks.get(event.id)
     sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
@@ -249,7 +252,7 @@ def _image(draft: SnapshotDraft, event: Event) -> None:
         draft.dirty.add(Dirty(Kind.IMAGE, "whole", "", event.node_id))
 
 
-# -- the swarm's own ------------------------------------------------------------------------------------
+# -- swarm objects - ------------------------------------------------------------------------------------
 # Their times are by the leader's clock, so they are never compared with ours: a duplicate event only repeats a query.
 
 
@@ -263,9 +266,9 @@ def _service(draft: SnapshotDraft, event: Event) -> None:
 
 
 def _apply_replicas(draft: SnapshotDraft, event: Event) -> None:
-    """Applies the new replica count ahead of the listing that reports the rest.
+    """Updates a service's replica count from a scaling event, without waiting for the service to be refetched.
 
-    Ignores replays, since later listings are newer.
+    Replayed events are ignored, since the lists fetched after them are newer.
     """
     replicas = event.attributes.get("replicas.new", "")
     service = draft.services.get(event.id)

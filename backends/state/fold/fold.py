@@ -29,24 +29,27 @@ from backends.state.fold.inputs import (
     StreamMark,
     SwarmReceived,
 )
-from backends.state.fold.listings import fold_listing
+from backends.state.fold.listings import fold_listing, is_leftover
 from backends.state.wording import duration
 
 
 class FoldResult(Struct, frozen=True):
-    """Result of a batch of inputs."""
+    """The new snapshot after applying a batch of updates, and what changed."""
 
     snapshot: Snapshot
-    """The original object if nothing changed."""
+    """The new snapshot; the same object as before if nothing changed."""
     changes: Changes
     events: tuple[Event, ...]
-    """For the event log, in input order: described engine events, derived events and markers."""
+    """Entries for the event log, in input order: engine events with their descriptions, derived events and markers."""
     dirty: frozenset[Dirty]
     """Objects that must be requested again."""
 
 
 def fold(snapshot: Snapshot, inputs: Sequence[Input]) -> FoldResult:
-    """Applies inputs in order. Never changes its arguments; folding one by one gives the same result."""
+    """Returns the snapshot that results from applying engine responses and events to ``snapshot``, in order.
+
+    Does not mutate its arguments. Applying the inputs one at a time gives the same result.
+    """
     draft = SnapshotDraft(snapshot)
     for item in inputs:
         _fold(draft, item)
@@ -132,14 +135,17 @@ def _same_except_clock(known: EngineInfo, info: EngineInfo) -> bool:
 
 
 def _forget_local(draft: SnapshotDraft, old: str, new: str) -> None:
-    """Drops this engine's objects after it joined or left: they return under another node ID."""
+    """Drops an engine's node-local objects after joining or leaving a swarm changed its node ID.
+
+    They are stored under the ID ``old``, and are fetched again under ``new``.
+    """
     for kind in LOCAL_KINDS:
         if _drop_local(draft, kind, old):
             draft.dirty.add(Dirty(kind, "whole", "", new))
 
 
 def _drop_local(draft: SnapshotDraft, kind: Kind, node_id: str) -> bool:
-    """Drops a node's own objects of a kind; returns whether they had been listed."""
+    """Removes a node's local objects of one kind; returns whether that kind had been fetched from the node."""
     for id, value in list(draft.all(kind).items()):
         if getattr(value, "node_id", "") == node_id and not (isinstance(value, Network) and value.is_swarm):
             draft.drop(kind, id)
@@ -159,7 +165,7 @@ def _forget_node(draft: SnapshotDraft, node_id: str) -> None:
 
 
 def _forget_swarm(draft: SnapshotDraft) -> None:
-    """Drops the objects of the swarm that this engine is no longer part of."""
+    """Drops all swarm objects from the snapshot, after the connected engine has left that swarm."""
     for kind in SWARM_KINDS:
         if draft.all(kind):
             for id in list(draft.all(kind)):
@@ -177,7 +183,7 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
 
 
 def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
-    """Caps recorded times at the present after the clock was set back."""
+    """Clamps recorded timestamps to the current time after the clock was set back."""
     names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
         late = [key for key, at in draft.field(name).items() if at > change.at]
@@ -206,10 +212,15 @@ def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
         return
     network = inspection.network
     old = draft.networks.get(network.id)
+    if old is None and is_leftover(draft, network):
+        return
     if old is not None and network.is_swarm:
         # Each node reports its own endpoints only; those of others stay.
         others = tuple(e for e in old.endpoints if e.node_id != inspection.node_id)
         network = replace(network, endpoints=others + network.endpoints)
+        if network.config_from and old.subnets and (not network.subnets or others):
+            # Each node has its own subnet, or none while it runs no task: do not alternate between them.
+            network = replace(network, ipam=old.ipam)
     if network != old:
         draft.put(Kind.NETWORK, network.id, network)
     draft.mark(key, inspection.at)
@@ -230,7 +241,7 @@ def _mark(mark: StreamMark) -> Event:
 
 
 def _gap(gap: Gap) -> Event:
-    text = gap.text or f"events of {duration(gap.end - gap.start)} may be missing"
+    text = gap.text or f"{duration(gap.end - gap.start)} of events may be missing"
     return Event(
         time=gap.end,
         time_nano=int(gap.end * 1e9),

@@ -1,4 +1,4 @@
-"""Inputs of ``fold``, and the dirty markers that it returns."""
+"""Types of the updates that can be applied to a snapshot: engine responses, events and connection changes."""
 
 from __future__ import annotations
 
@@ -17,29 +17,29 @@ SWARM_KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.CONFIG, Kind.S
 
 
 class Dirty(NamedTuple):
-    """Object that must be requested again: an event reported its change, but not the new state."""
+    """An object to refetch, because an event reported a change but not the new state."""
 
     kind: Kind
     scope: Literal["id", "service", "node", "whole", "endpoints"]
-    """``id``: one object; ``service``: a service's tasks; ``node``: a node's tasks; ``whole``: all of the kind;
-    ``endpoints``: an inspection of one network.
+    """What to refetch: one object (``id``), a service's tasks (``service``), a node's tasks (``node``), all objects of
+    the kind (``whole``), or one network's endpoints (``endpoints``).
     """
     id: str = ""
     node_id: str = ""
-    """Node whose engine reported it."""
+    """ID of the node whose engine reported the change."""
 
 
 class Scope(Struct, frozen=True):
-    """Filter of a partial listing. Requested objects that are missing from the response no longer exist."""
+    """Filter of a list request. Requested objects that are missing from the response no longer exist."""
 
     ids: frozenset[str] = frozenset()
-    """Ids as in ``Key.id``."""
+    """IDs of the requested objects, in the format of ``Key.id``."""
     services: frozenset[str] = frozenset()
-    """Services of which all tasks are listed."""
+    """IDs of the services whose tasks were requested."""
 
 
 class Listing(Struct, frozen=True):
-    """Response to a list request."""
+    """An engine's response to a list request, such as ``GET /containers/json``."""
 
     kind: Kind
     items: Sequence[Value]
@@ -48,14 +48,13 @@ class Listing(Struct, frozen=True):
     node_id: str = ""
     """Node whose engine responded."""
     scope: Scope | None = None
-    """``None`` for a full listing."""
+    """Filter of the request; ``None`` if all objects were requested."""
     authority: bool = True
     """True if the engine is authoritative for the whole swarm: a manager with quorum."""
     start: int = 0
     stop: int | None = None
-    """Slice of a full listing's items to fold now.
-
-    Missing objects are dropped with the last slice, whose ``stop`` is ``None``.
+    """End index of the slice to apply, when a full listing is applied in slices. ``None`` marks the last slice, which
+    also removes the objects that are missing from the listing.
     """
 
     @property
@@ -69,7 +68,7 @@ class EngineEvents:
 
     events: Sequence[Event]
     replay: bool = False
-    """True if they happened before the stream was opened: the listings that follow are newer."""
+    """True for past events that the engine replays on connecting; the lists fetched afterwards are newer."""
 
 
 class EngineInfoReceived(Struct, frozen=True):
@@ -81,14 +80,14 @@ class EngineInfoReceived(Struct, frozen=True):
 
 
 class SwarmReceived(Struct, frozen=True):
-    """Settings of the swarm."""
+    """A response with the swarm's settings."""
 
     swarm: Swarm
     at: float
 
 
 class NetworkInspected(Struct, frozen=True):
-    """Network with its endpoints."""
+    """A network inspect response, including the network's endpoints."""
 
     network: Network
     at: float
@@ -97,20 +96,20 @@ class NetworkInspected(Struct, frozen=True):
 
 
 class LinkChanged(Struct, frozen=True):
-    """Connection state of an engine. ``node_id`` is empty for the primary engine."""
+    """The state of the connection to an engine changed. ``node_id`` is empty for the primary engine."""
 
     link: Link
     node_id: str = ""
 
 
 class ManagerProblem(Struct, frozen=True):
-    """Reason why the swarm's objects cannot be read, or are old; empty when they can."""
+    """Why swarm objects are unavailable or stale; empty if they are current."""
 
     text: str
 
 
 class ClockChanged(Struct, frozen=True):
-    """An engine's clock was set back: recorded times are capped at ``at``, its current time."""
+    """An engine's clock was set back. Recorded timestamps are clamped to ``at``, the engine's current time."""
 
     at: float
     node_id: str = ""
@@ -118,7 +117,7 @@ class ClockChanged(Struct, frozen=True):
 
 
 class ClockMeasured(Struct, frozen=True):
-    """Offset of an engine's clock from ours, by which later events are ordered."""
+    """Offset of an engine's clock from the local clock, used to order later events."""
 
     clock: ClockOffset
     node_id: str = ""

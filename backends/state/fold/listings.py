@@ -1,6 +1,6 @@
-"""Folds listings: each replaces the known objects and removes those that it lacks.
+"""Applies list responses to a snapshot, replacing the known objects and removing those that are not listed.
 
-Tasks send no events, so theirs are derived from the difference between two listings.
+Tasks emit no events, so task events are derived from the difference between two listings.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _id: Callable[[Value], str] = attrgetter("id")
 
 
 def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
-    """Applies one listing.
+    """Merges an engine's response to a list request into the snapshot draft.
 
     Objects that an event or a later response has reported since the request keep their newer state.
     """
@@ -68,7 +68,7 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
     present = set(map(_id, listing.items))
     candidates: Iterable[str] = known
     if kind in LOCAL_KINDS and len(known) > 2 * len(present) and not (kind is Kind.NETWORK and listing.authority):
-        candidates = draft.maybe_on(kind, listing.node_id)  # each of hundreds of nodes lists its own
+        candidates = draft.candidate_ids_on(kind, listing.node_id)  # each of hundreds of nodes lists its own
     for id in list(filterfalse(present.__contains__, candidates)):
         if _is_authoritative(draft, listing, draft.get(kind, id)) and not _reported_after(draft, Key(kind, id), at):
             draft.drop(kind, id)
@@ -79,7 +79,9 @@ def _objects(draft: SnapshotDraft, listing: Listing) -> None:
     done = [
         key
         for key, reported in as_of.items()
-        if reported <= at and key.kind is kind and (reported <= old or key.id in present)
+        if reported <= at
+        and key.kind is kind
+        and (reported <= old or (key.id in present and draft.get(*key) is not None))
     ]
     for key in done:
         draft.map("as_of").pop(key, None)
@@ -112,12 +114,21 @@ def _is_authoritative(draft: SnapshotDraft, listing: Listing, known: Value | Non
     return getattr(known, "node_id", "") == listing.node_id
 
 
+def is_leftover(draft: SnapshotDraft, network: Network) -> bool:
+    """Returns whether a network that is not in the snapshot is a node's leftover instance of a removed swarm network.
+
+    A node keeps its instance until the last task on it has stopped.
+    """
+    sees_swarm = draft.listed(Kind.NODE, "", swarm=True) is not None
+    return network.is_swarm and sees_swarm and draft.reported_at(network.key) is not None
+
+
 def _apply_item(draft: SnapshotDraft, listing: Listing, item: Value) -> None:
     kind, id, at = listing.kind, _id(item), listing.at
     old = draft.get(kind, id)
     later = _reported_after(draft, Key(kind, id), at)
     if old is None:
-        if not later:
+        if not later and not (isinstance(item, Network) and not listing.authority and is_leftover(draft, item)):
             draft.put(kind, id, item)
         return
     if isinstance(item, Container) and isinstance(old, Container):
@@ -130,6 +141,9 @@ def _apply_item(draft: SnapshotDraft, listing: Listing, item: Value) -> None:
             return
         if old.inspected and not item.inspected:
             item = replace(item, endpoints=old.endpoints, peers=old.peers, inspected=True)
+            if item.config_from and not item.subnets:
+                # The subnet of a swarm macvlan is configured per node, so only an inspection reports it.
+                item = replace(item, ipam=old.ipam)
     if item != old:
         draft.put(kind, id, item)
 
@@ -161,7 +175,7 @@ def _container(draft: SnapshotDraft, old: Container, new: Container, listing: Li
 
 
 def _same_start(old: float | None, new: float | None, at: float) -> bool:
-    """Returns whether a start time derived from text as coarse as "Up 3 days" could equal the known one."""
+    """Returns whether two start times are equal within the precision of a status text such as "Up 3 days"."""
     if old is None or new is None:
         return old is new
     age = at - new
@@ -175,7 +189,7 @@ def _same_start(old: float | None, new: float | None, at: float) -> bool:
 
 
 def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
-    """Drops the tasks of removed services, which only a listing of all tasks would otherwise remove."""
+    """Drops the tasks of removed services. Otherwise they would remain until the next full task listing."""
     services = draft.services
     gone = {
         id for id, read in draft.field("tasks_of").items() if id and id not in services and read < at - TOMBSTONE_TTL
@@ -243,10 +257,10 @@ _EVENT_SEVERITY = {
 
 
 def derive_task_events(draft: SnapshotDraft, differing: Sequence[tuple[Task | None, Task]], at: float) -> list[Event]:
-    """Derives task events, in time order, from the difference between two listings.
+    """Returns events for the tasks that changed between two list responses, in time order.
 
-    ``differing`` holds (old, new) pairs, ``at`` is the request time of the later listing, and the draft has the new
-    state.
+    Docker itself emits no task events. ``differing`` contains (old, new) pairs, ``at`` is the request time of the later
+    response, and ``draft`` already has the new state.
     """
     events: list[Event] = []
     slots: dict[tuple[str, int], list[Task]] = {}
@@ -305,7 +319,7 @@ def _text(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
 
 
 def _describe_node(draft: SnapshotDraft, task: Task, slot: Sequence[Task]) -> str:
-    """Describes the task's node, or the node that its slot moved from."""
+    """Returns ``on NODE`` for a task, or ``moved here from NODE`` if its predecessor ran on another node."""
     earlier = [t for t in slot if t.id != task.id and (t.created or 0.0) < (task.created or 0.0)]
     before = max(earlier, key=lambda t: t.created or 0.0, default=None) if task.slot else None
     if before is not None and before.node_id and before.node_id != task.node_id:

@@ -1,4 +1,4 @@
-"""A Swarm of a few objects and a user interface that only writes down what it was asked."""
+"""A small swarm and a fake UI that records its calls."""
 
 from __future__ import annotations
 
@@ -107,52 +107,52 @@ class _Cluster:
 
 @dataclass
 class FakeUi:
-    """Implements ``Ui``; ``asked`` has all that it was asked, in order."""
+    """Implements ``Ui`` and records all calls in order."""
 
     location: Location = field(default_factory=lambda: Location("services"))
     readonly: bool | str = False
     on_detail: bool = False
-    asked: list[tuple[Any, ...]] = field(default_factory=list)
+    calls: list[tuple[Any, ...]] = field(default_factory=list)
 
     @property
     def cluster(self) -> Cluster:
         return cast(Cluster, _Cluster())
 
     def go(self, location: Location, *, replace: bool = False) -> None:
-        self.asked.append(("go", location, replace))
+        self.calls.append(("go", location, replace))
 
     def back(self) -> None:
-        self.asked.append(("back",))
+        self.calls.append(("back",))
 
     def history(self, step: int) -> None:
-        self.asked.append(("history", step))
+        self.calls.append(("history", step))
 
     def show_message(self, text: str, *, bad: bool = False) -> None:
-        self.asked.append(("say", text, bad))
+        self.calls.append(("message", text, bad))
 
     def copy(self, text: str, what: str) -> None:
-        self.asked.append(("copy", text, what))
+        self.calls.append(("copy", text, what))
 
     def run_shell(self, key: Key, request: ExecRequest) -> None:
-        self.asked.append(("shell", key, request))
+        self.calls.append(("shell", key, request))
 
     def choose_replica(self, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
-        self.asked.append(("choose", key, tuple(choice)))
+        self.calls.append(("choose", key, tuple(choice)))
 
     def edit_command(self, text: str) -> None:
-        self.asked.append(("command", text))
+        self.calls.append(("command", text))
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        self.asked.append(("change", lines, typed, dry, tuple(targets)))
+        self.calls.append(("change", lines, typed, dry, tuple(targets)))
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
-        self.asked.append(("prompt", what, *keys))
+        self.calls.append(("prompt", what, *keys))
 
     def edit_filter(self) -> None:
-        self.asked.append(("filter",))
+        self.calls.append(("filter",))
 
     def call(self, name: str, *arguments: str) -> None:
-        self.asked.append(("call", name, *arguments))
+        self.calls.append(("call", name, *arguments))
 
 
 def on(
@@ -160,8 +160,8 @@ def on(
 ) -> ActionContext:
     """A context in a view with rows under the cursor."""
     arguments = more.pop("arguments", ())
-    place = Location(view, **more)
-    return ActionContext(ui or FakeUi(place), snapshot or swarm(), place, targets, arguments)
+    location = Location(view, **more)
+    return ActionContext(ui or FakeUi(location), snapshot or swarm(), location, targets, arguments)
 
 
 WEB = Key(Kind.SERVICE, "svc-web")
@@ -174,25 +174,25 @@ def services_table() -> TableSpec[Service]:
         id="services",
         title="Services",
         kind=Kind.SERVICE,
-        rows=lambda snapshot, place: snapshot.services.values(),
+        rows=lambda snapshot, location: snapshot.services.values(),
         key=lambda row: row.key,
         columns=(
-            Column("name", "NAME", 22, lambda row, moment: row.name, sort=lambda row, moment: row.name, sort_key="N"),
-            Column("image", "IMAGE", 24, lambda row, moment: ((row.image, "muted"),)),
+            Column("name", "NAME", 22, lambda row, ctx: row.name, sort=lambda row, ctx: row.name, sort_key="N"),
+            Column("image", "IMAGE", 24, lambda row, ctx: ((row.image, "muted"),)),
             Column(
                 "replicas",
                 "REPLICAS",
                 8,
-                lambda row, moment: f"{row.running}/{row.desired}",
-                sort=lambda row, moment: row.running,
+                lambda row, ctx: f"{row.running}/{row.desired}",
+                sort=lambda row, ctx: row.running,
                 sort_key="R",
                 descending=True,
             ),
-            Column("age", "AGE", 4, lambda row, moment: "12s"),
+            Column("age", "AGE", 4, lambda row, ctx: "12s"),
         ),
-        filters={"state": lambda row, moment: "failing" if row.running < row.desired else "healthy"},
+        filters={"state": lambda row, ctx: "failing" if row.running < row.desired else "healthy"},
     )
 
 
-def moment(snapshot: Snapshot | None = None) -> RenderContext:
+def render_context(snapshot: Snapshot | None = None) -> RenderContext:
     return RenderContext(snapshot or swarm(), 1000.0)

@@ -9,7 +9,20 @@ from typing import Any
 import pytest
 
 from backends.api import ExecRequest
-from backends.model import ContainerMount, Image, Key, Kind, Link, LinkState, Service, Snapshot, Task, Volume
+from backends.model import (
+    ContainerMount,
+    EngineInfo,
+    Image,
+    Key,
+    Kind,
+    Link,
+    LinkState,
+    Service,
+    Snapshot,
+    SwarmMembership,
+    Task,
+    Volume,
+)
 from tests.unit.actions.support import DB, MANAGER, WEB, WORKER, FakeUi, by_id, container, on, services_table, swarm
 from tui.actions.changing import removal_lines
 from tui.actions.copying import copy_text
@@ -36,36 +49,35 @@ IMAGE = Key(Kind.IMAGE, f"{MANAGER}/sha256:0123456789abcdef")
 
 
 def run(action_id: str, context: ActionContext) -> tuple[Any, ...]:
-    """The one thing an action asked for."""
+    """Runs an action and returns its single UI call."""
     action = KEYMAP.by_id(action_id)
     assert action is not None
     action.run(context)
     ui = context.ui
     assert isinstance(ui, FakeUi)
-    assert len(ui.asked) == 1
-    return ui.asked[0]
+    assert len(ui.calls) == 1
+    return ui.calls[0]
 
 
 @pytest.mark.parametrize("action", ACTIONS, ids=lambda action: action.id)
 @pytest.mark.parametrize("targets", [(), (WEB,), (TASK,), (CONTAINER,), (Key(Kind.NODE, "gone"),)])
-def test_no_action_raises_whatever_is_under_the_cursor(action: Any, targets: tuple[Key, ...]) -> None:
-    # GIVEN any row, none, or one that is gone WHEN an action is asked whether it applies
+def test_no_action_raises_for_any_selection(action: Any, targets: tuple[Key, ...]) -> None:
+    # GIVEN any row, none, or a removed one WHEN an action's availability is checked
     context = on(*targets)
-    answer = availability(action, context)
-    # THEN it says so, or why not in words, and runs where it does
-    assert answer is True or (isinstance(answer, str) and answer)
-    if answer is True:
+    available = availability(action, context)
+    # THEN it is available and runs, or gives a reason
+    assert available is True or (isinstance(available, str) and available)
+    if available is True:
         action.run(context)
-        assert context.ui.asked  # type: ignore[attr-defined]
+        assert context.ui.calls  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize("view", LISTS, ids=lambda view: view.id)
-def test_views_are_gone_to_with_a_filter(view: Any) -> None:
-    # GIVEN a view's verb with words behind WHEN run THEN it is shown, filtered
+def test_view_command_takes_a_filter(view: Any) -> None:
     assert run(f"view.{view.id}", on(arguments=("web !db",))) == ("go", Location(view.id, filter="web !db"), False)
 
 
-def test_zero_walks_the_views_behind_more() -> None:
+def test_zero_cycles_through_the_extra_views() -> None:
     # GIVEN a list WHEN 0 is pressed again and again THEN Volumes, Images and so on follow each other
     seen = ["services"]
     for _ in range(6):
@@ -90,8 +102,7 @@ def test_zero_walks_the_views_behind_more() -> None:
         ("used.network", NETWORK, "networks", Location("services", (STACK, NETWORK))),
     ],
 )
-def test_going_in_adds_a_step_to_the_path(action: str, target: Key, view: str, expected: Location) -> None:
-    # GIVEN a list inside a stack WHEN a row is gone into THEN the path grows by it
+def test_opening_a_row_extends_the_path(action: str, target: Key, view: str, expected: Location) -> None:
     assert run(action, on(target, view=view, scope=(STACK,))) == ("go", expected, False)
 
 
@@ -103,20 +114,18 @@ def test_going_in_adds_a_step_to_the_path(action: str, target: Key, view: str, e
         (Key(Kind.TASK, "task-web-1-old"), (Key(Kind.TASK, "task-web-1-old"),)),  # it failed: its container may be gone
     ],
 )
-def test_a_container_of_this_node_is_gone_into_before_any_was_listed(task: Key, path: tuple[Key, ...]) -> None:
-    # GIVEN an engine whose containers nobody needed so far
+def test_open_task_finds_its_local_container_before_listing(task: Key, path: tuple[Key, ...]) -> None:
+    # GIVEN an engine whose containers have not been listed
     unread = replace(swarm(), containers=MappingProxyType({}))
-    # WHEN a task is gone into, THEN its container is where it can be
+    # WHEN a task is opened THEN the path includes its container if that is local
     assert run("open.task", on(task, view="tasks", snapshot=unread)) == ("go", Location("describe", path), False)
 
 
-def test_a_path_begins_anew_from_the_overview() -> None:
-    # GIVEN a row of the overview WHEN it is gone into THEN the path is the row alone
+def test_path_restarts_from_the_overview() -> None:
     assert run("open.service", on(WEB, view="overview")) == ("go", Location("tasks", (WEB,)), False)
 
 
-def test_a_page_about_the_same_thing_adds_no_step() -> None:
-    # GIVEN the description of a service WHEN its yaml is asked for THEN the path stays
+def test_page_about_the_same_object_keeps_the_path() -> None:
     assert run("yaml", on(WEB, view="describe", scope=(WEB,))) == ("go", Location("yaml", (WEB,)), False)
 
 
@@ -130,25 +139,23 @@ def test_a_page_about_the_same_thing_adds_no_step() -> None:
         (WEB, STACK),
         (DB, "db belongs to no stack"),
         (VOLUME, Key(Kind.NODE, MANAGER)),
-        (Key(Kind.SERVICE, "gone"), "gone is gone"),
+        (Key(Kind.SERVICE, "gone"), "gone no longer exists"),
     ],
 )
 def test_an_object_has_an_owner_or_a_reason(key: Key, owner: Key | str) -> None:
-    # GIVEN an object WHEN its owner is asked for THEN it is that, or a sentence
     assert owner_of(swarm(), key) == owner
 
 
 def test_the_owner_of_a_container_is_shown_among_its_services_tasks() -> None:
     # GIVEN a container of a service WHEN o is pressed THEN its task has the cursor
-    asked = run("owner.task", on(CONTAINER, view="containers"))
-    assert asked == ("go", Location("tasks", (WEB,), cursor=TASK), False)
+    call = run("owner.task", on(CONTAINER, view="containers"))
+    assert call == ("go", Location("tasks", (WEB,), cursor=TASK), False)
 
 
-def test_a_healthy_service_has_no_why() -> None:
-    # GIVEN a service that runs as wanted WHEN why is asked THEN the answer is a reason, not a page
+def test_why_is_unavailable_for_a_healthy_service() -> None:
     action = KEYMAP.by_id("why.service")
     assert action is not None
-    assert availability(action, on(DB)) == "db has all replicas, 1 of 1; a trace tells what it cannot reach"
+    assert availability(action, on(DB)) == "db has all replicas, 1 of 1; use trace for connectivity problems"
     assert availability(action, on(WEB)) is True
 
 
@@ -156,21 +163,19 @@ def test_a_healthy_service_has_no_why() -> None:
     ("key", "expected"),
     [
         (TASK, "task-web-1-old"),
-        (FAR, "no task before web.2 ran"),
+        (FAR, "no task ran before web.2"),
         (WEB, "task-web-1-old"),
         (DB, "no task of db has ended"),
     ],
 )
-def test_past_logs_are_of_the_task_before(key: Key, expected: str) -> None:
-    # GIVEN a task or service WHEN its past is asked for THEN it is the task before, or a sentence
-    found = previous_task(swarm(), key)
-    assert (found if isinstance(found, str) else found.id) == expected
+def test_previous_logs_use_the_previous_task(key: Key, expected: str) -> None:
+    previous = previous_task(swarm(), key)
+    assert (previous if isinstance(previous, str) else previous.id) == expected
 
 
-def test_tasks_that_were_never_listed_are_not_called_none() -> None:
-    # GIVEN a service whose tasks were not asked for WHEN its past is asked for THEN the sentence says so
-    unasked = replace(swarm(), listed={}, tasks={})
-    assert previous_task(unasked, DB) == "the tasks of db are still loading; enter shows them"
+def test_unlisted_tasks_are_reported_as_loading() -> None:
+    unlisted = replace(swarm(), listed={}, tasks={})
+    assert previous_task(unlisted, DB) == "the tasks of db are still loading; enter shows them"
 
 
 # Shells
@@ -182,28 +187,25 @@ def test_tasks_that_were_never_listed_are_not_called_none() -> None:
         (CONTAINER, "ctr-web-1"),
         (TASK, "ctr-web-1"),
         (WEB, "ctr-web-1"),
-        (FAR, "web.2 runs on worker-1, which is not reached from here"),
-        (DB, "db runs on worker-1, which is not reached from here"),
-        (Key(Kind.TASK, "task-web-1-old"), "web.1 is failed; this needs a running one"),
-        (Key(Kind.TASK, "task-web-3"), "web.3 is pending; this needs a running one"),
-        (Key(Kind.CONTAINER, "ctr-stopped"), "old is exited; this needs a running one"),
-        (Key(Kind.CONTAINER, "gone"), "gone is gone"),
+        (FAR, "web.2 runs on worker-1, which is unreachable from here"),
+        (DB, "db runs on worker-1, which is unreachable from here"),
+        (Key(Kind.TASK, "task-web-1-old"), "web.1 is failed; this needs a running task"),
+        (Key(Kind.TASK, "task-web-3"), "web.3 is pending; this needs a running task"),
+        (Key(Kind.CONTAINER, "ctr-stopped"), "old is exited; this needs a running container"),
+        (Key(Kind.CONTAINER, "gone"), "gone no longer exists"),
         (NETWORK, "a network has no shell; containers, tasks, services and nodes do"),
     ],
 )
-def test_a_shell_finds_its_container_or_says_why_not(key: Key, expected: str) -> None:
-    # GIVEN an object WHEN a shell is to open in it THEN it is its container on this node, or a sentence
-    found = container_for(swarm(), key)
-    assert (found if isinstance(found, str) else found.id) == expected
+def test_shell_resolves_its_container_or_gives_a_reason(key: Key, expected: str) -> None:
+    container = container_for(swarm(), key)
+    assert (container if isinstance(container, str) else container.id) == expected
 
 
 @pytest.mark.parametrize("key", [FAR, DB])
-def test_a_shell_says_why_its_node_is_not_reached(key: Key) -> None:
-    # GIVEN a node whose reason is known WHEN a shell is to open in what runs there, as dnet-tui exec does
+def test_shell_reports_why_its_node_is_unreachable(key: Key) -> None:
     link = Link(endpoint="ssh://worker-1", state=LinkState.DENIED, problem="Its host key has changed.")
-    found = container_for(replace(swarm(), links={WORKER: link}), key)
-    # THEN the sentence has it
-    assert str(found).endswith("runs on worker-1, which is not reached from here: Its host key has changed")
+    container = container_for(replace(swarm(), links={WORKER: link}), key)
+    assert str(container).endswith("runs on worker-1, which is unreachable from here: Its host key has changed")
 
 
 def test_a_services_shell_opens_in_the_healthiest_replica() -> None:
@@ -213,52 +215,48 @@ def test_a_services_shell_opens_in_the_healthiest_replica() -> None:
         container("c2", "web.4.b", "task-web-4", "svc-web", health="healthy"),
     )
     # WHEN a shell is to open in the service THEN it is the healthy one
-    found = container_for(replace(swarm(), containers=both), WEB)
-    assert not isinstance(found, str)
-    assert found.id == "c2"
+    result = container_for(replace(swarm(), containers=both), WEB)
+    assert not isinstance(result, str)
+    assert result.id == "c2"
 
 
 def test_a_node_with_a_live_link_is_reached() -> None:
-    # GIVEN a container on another node whose engine answers
+    # GIVEN a container on another node whose engine is connected
     there = replace(
         swarm(),
         containers=by_id(container("ctr-web-2", "web.2.x", "task-web-2", "svc-web", node_id=WORKER)),
         links={WORKER: Link(endpoint="ssh://worker-1", state=LinkState.LIVE)},
     )
-    # WHEN its task is entered THEN it is that container
-    found = container_for(there, FAR)
-    assert not isinstance(found, str)
-    assert found.id == "ctr-web-2"
+    # WHEN a shell is opened in its task THEN it uses that container
+    result = container_for(there, FAR)
+    assert not isinstance(result, str)
+    assert result.id == "ctr-web-2"
 
 
 def test_x_runs_a_shell() -> None:
-    # GIVEN a service with a replica here WHEN x is pressed THEN a shell is asked for in its container
     assert run("shell", on(WEB)) == ("shell", CONTAINER, ExecRequest())
 
 
 def test_exec_takes_dockers_options() -> None:
-    # GIVEN a whole line WHEN it runs THEN the request has it all
     words = ("web", "-u", "www-data", "-w", "/srv", "-e", "A=1", "--env=B=2", "--", "ls", "-la")
     request = ExecRequest(command=("ls", "-la"), user="www-data", workdir="/srv", env=("A=1", "B=2"))
     assert run("shell.exec", on(arguments=words)) == ("shell", CONTAINER, request)
 
 
 @pytest.mark.parametrize(
-    ("words", "sentence"),
+    ("words", "message"),
     [
         (["web", "-u"], "-u needs a value: -u USER."),
         (["web", "-e", "A"], "-e takes NAME=VALUE, not A."),
-        (["web", "-x"], "exec does not know -x; it takes -u USER, -w DIR, -e NAME=VALUE and -- COMMAND."),
-        (["-d", "web"], "Detached commands cannot be started from here; leave -d out."),
+        (["web", "-x"], "exec does not support -x; it takes -u USER, -w DIR, -e NAME=VALUE and -- COMMAND."),
+        (["-d", "web"], "Detached commands cannot be started from here; omit -d."),
     ],
 )
-def test_a_broken_exec_line_is_a_sentence(words: list[str], sentence: str) -> None:
-    # GIVEN a line with a mistake WHEN it is read THEN a sentence says what would be right
-    assert parse_exec(words) == sentence
+def test_invalid_exec_line_gives_an_error(words: list[str], message: str) -> None:
+    assert parse_exec(words) == message
 
 
-def test_dockers_own_exec_line_is_read() -> None:
-    # GIVEN what people type in a shell WHEN it is read THEN switches are taken and the command begins behind the name
+def test_docker_exec_syntax_is_accepted() -> None:
     line = parse_exec(["-it", "-uroot", "web", "bash", "-c", "echo -u"])
     assert not isinstance(line, str)
     assert (line.name, line.request.user, line.request.command) == ("web", "root", ("bash", "-c", "echo -u"))
@@ -267,15 +265,14 @@ def test_dockers_own_exec_line_is_read() -> None:
 # Arranging, copying, the program
 
 
-def test_sorting_is_a_place() -> None:
-    # GIVEN a list in its own order WHEN it is sorted by a column twice THEN the second turns it round
+def test_sorting_twice_reverses_the_order() -> None:
     first = run("sort.services.replicas", on())[1]
     assert (first.sort, first.reverse) == ("replicas", False)
     second = run("sort.services.replicas", on(sort="replicas"))
     assert second == ("go", Location("services", sort="replicas", reverse=True), True)
 
 
-def test_f1_walks_the_columns_that_sort() -> None:
+def test_f1_cycles_through_sortable_columns() -> None:
     # GIVEN a list WHEN F1 is pressed again and again THEN it is sorted by each column, then as at first
     at, seen = "", []
     for _ in range(3):
@@ -284,8 +281,7 @@ def test_f1_walks_the_columns_that_sort() -> None:
     assert seen == ["name", "replicas", ""]
 
 
-def test_faults_only_is_a_place() -> None:
-    # GIVEN a list WHEN F2 is pressed THEN it stays where it is, without a step in the history
+def test_faults_only_replaces_the_history_entry() -> None:
     assert run("list.faults", on()) == ("go", Location("services", faults=True), True)
 
 
@@ -300,8 +296,7 @@ def test_faults_only_is_a_place() -> None:
         (Key(Kind.NODE, WORKER), "worker-1", WORKER, "docker node inspect worker-1"),
     ],
 )
-def test_an_object_is_copied_three_ways(key: Key, name: str, ident: str, command: str) -> None:
-    # GIVEN an object WHEN it is copied THEN as name, ID or the line that shows it
+def test_copy_name_id_and_command(key: Key, name: str, ident: str, command: str) -> None:
     assert [copy_text(key, swarm(), what) for what in ("name", "id", "command")] == [name, ident, command]
 
 
@@ -312,30 +307,27 @@ def test_a_hostile_name_is_quoted_in_a_command() -> None:
 
 
 def test_marked_rows_are_copied_together() -> None:
-    # GIVEN two marked rows WHEN copied THEN one line each
     assert run("copy", on(WEB, DB)) == ("copy", "web\ndb", "2 lines")
 
 
-def test_the_cost_is_said() -> None:
-    # GIVEN what was asked of the engine WHEN :debug runs THEN a sentence has it
-    asked = run("debug", on())
-    assert asked[1] == "1,234 requests and 3.1 MB from the engine; most to /services 40, /tasks 2"
+def test_debug_shows_request_statistics() -> None:
+    call = run("debug", on())
+    assert call[1] == "1,234 requests and 3.1 MB from the engine; top paths: /services 40, /tasks 2"
 
 
 @pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (999, "999 B"), (1000, "1.0 kB"), (2_500_000_000, "2.5 GB")])
 def test_sizes_have_units(count: int, text: str) -> None:
-    # GIVEN a number of bytes WHEN shown THEN in a unit that reads well
     assert size(count) == text
 
 
 def test_ctx_goes_to_the_list_or_connects() -> None:
-    # GIVEN :ctx WHEN a name is behind it THEN it connects, else the contexts are listed
+    # GIVEN :ctx WHEN a name follows THEN it connects, otherwise the contexts are listed
     assert run("context", on()) == ("go", Location("contexts"), False)
     assert run("context", on(arguments=("prod-eu",))) == ("call", "context", "prod-eu")
 
 
-def test_help_knows_what_it_is_about() -> None:
-    # GIVEN a list inside a stack WHEN ? is pressed THEN the page is about that place; on it ? leads back
+def test_help_keeps_the_current_scope() -> None:
+    # GIVEN a list inside a stack WHEN ? is pressed THEN help is about that list; in help, ? goes back
     assert run("help", on(scope=(STACK,), cursor=WEB)) == (
         "go",
         Location("help", (STACK,), cursor=WEB, argument="services"),
@@ -356,24 +348,28 @@ def test_help_knows_what_it_is_about() -> None:
         ("self", Key(Kind.NODE, MANAGER)),
         ("task-web-3", Key(Kind.TASK, "task-web-3")),
         ("ctr-pl", PLAIN),
-        ("svc-", "2 IDs begin with svc-; type more of the ID."),
+        ("svc-", "2 IDs start with svc-; type more of the ID."),
         ("wbe", "There is no service, task, container or node wbe. Did you mean web?"),
     ],
 )
 def test_names_and_ids_find_objects(name: str, expected: Key | str) -> None:
-    # GIVEN a name, an ID or its head WHEN looked for THEN it is one object, or a sentence
     assert find(swarm(), name, (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE)) == expected
 
 
+def test_a_service_is_not_reported_missing_before_services_are_listed() -> None:
+    manager = EngineInfo(id="engine", swarm=SwarmMembership(node_id=MANAGER, state="active", control_available=True))
+    loading = replace(swarm(), engine=manager, services={}, listed={})
+    assert find(loading, "web", (Kind.SERVICE,)) == "Cannot look up web: the services are not loaded yet."
+    assert find(replace(loading, listed={Kind.SERVICE: 1.0}), "web", (Kind.SERVICE,)) == "There is no service web."
+
+
 def test_a_name_on_two_nodes_asks_for_the_id() -> None:
-    # GIVEN one container name on two nodes WHEN looked for THEN the sentence names the nodes
     two = replace(swarm(), containers=by_id(container("c1", "app"), container("c2", "app", node_id=WORKER)))
-    found = find(two, "app", (Kind.CONTAINER,))
-    assert found == "2 containers are called app (on manager-1, worker-1); give the ID: c1 or c2."
+    result = find(two, "app", (Kind.CONTAINER,))
+    assert result == "2 containers are named app (on manager-1, worker-1); use the ID: c1 or c2."
 
 
-def test_what_is_gone_is_called_by_its_id() -> None:
-    # GIVEN a key of nothing WHEN named THEN by the head of its ID
+def test_removed_object_is_named_by_its_short_id() -> None:
     assert name_of(swarm(), Key(Kind.SERVICE, "0123456789abcdef")) == "0123456789ab"
 
 
@@ -381,16 +377,16 @@ def test_what_is_gone_is_called_by_its_id() -> None:
     ("marked", "removed"),
     [((), "spare tmp"), (("tmp",), "tmp"), (("tmp", "data"), "tmp"), (("data",), "")],
 )
-def test_a_clean_up_takes_only_marked_rows_or_those_shown(marked: tuple[str, ...], removed: str) -> None:
+def test_clean_up_removes_only_marked_or_visible_rows(marked: tuple[str, ...], removed: str) -> None:
     # GIVEN volumes of which a container has one, and a filter hides another
-    known = by_id(*(Volume(name=name, node_id=MANAGER) for name in ("data", "spare", "tmp", "hidden")))
+    volumes = by_id(*(Volume(name=name, node_id=MANAGER) for name in ("data", "spare", "tmp", "hidden")))
     user = container("c", "db", mounts=(ContainerMount(type="volume", name="data"),))
-    snapshot = replace(swarm(), volumes=known, containers=by_id(user))
+    snapshot = replace(swarm(), volumes=volumes, containers=by_id(user))
     shown = [Key(Kind.VOLUME, f"{MANAGER}/{name}") for name in marked or ("data", "spare", "tmp")]
-    # WHEN X is pressed THEN the unused ones among the marked rows go, else among those shown
+    # WHEN X is pressed THEN the unused marked rows are removed, or without marks the unused visible ones
     context = on(*(shown if marked else shown[:1]), view="volumes", snapshot=snapshot)
-    asked = run("storage.clean", replace(context, candidates=shown))
-    assert asked[:2] == ("change", (f"docker volume rm {removed}",)) if removed else asked[0] == "say"
+    call = run("storage.clean", replace(context, candidates=shown))
+    assert call[:2] == ("change", (f"docker volume rm {removed}",)) if removed else call[0] == "message"
 
 
 @pytest.mark.parametrize(
@@ -402,15 +398,15 @@ def test_a_clean_up_takes_only_marked_rows_or_those_shown(marked: tuple[str, ...
         (("web:1", "web:old"), "web:1 web:old"),
     ],
 )
-def test_of_an_image_in_use_the_names_go_that_no_container_has(of: tuple[str, ...], removed: str) -> None:
+def test_only_unused_tags_of_an_image_in_use_are_removed(of: tuple[str, ...], removed: str) -> None:
     image = Image(image_id="sha256:77", node_id=MANAGER, tags=("web:1", "web:old"))
-    boxes = [container(f"c{n}", f"c{n}", image=name, image_id=image.image_id) for n, name in enumerate(of)]
-    snapshot = replace(swarm(), images=by_id(image), containers=by_id(*boxes))
+    containers = [container(f"c{n}", f"c{n}", image=name, image_id=image.image_id) for n, name in enumerate(of)]
+    snapshot = replace(swarm(), images=by_id(image), containers=by_id(*containers))
     assert removal_lines([image.key], snapshot) == (f"docker image rm {removed}",)
 
 
-def test_a_name_is_that_of_the_task_that_is_to_run() -> None:
-    # GIVEN a task on a node that is lost, which "runs" there for as long as it is away, and the one in its place
+def test_task_name_prefers_the_desired_running_task() -> None:
+    # GIVEN a task that still reports "running" on a lost node, and its replacement
     held: Any = {"service_id": "s", "slot": 1, "state": "running"}
     tasks = {
         "old": Task(id="old", desired_state="shutdown", **held),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.actions.support import moment, swarm
+from tests.unit.actions.support import render_context, swarm
 from tui.actions.keys.keymap import Keymap, clashes
 from tui.actions.keys.presets import PRESETS
 from tui.actions.line.filter import compile_filter, fields
@@ -16,18 +16,16 @@ from tui.tables.registry import TABLES
 EVERY = actions_for(TABLES)
 
 
-def test_no_letter_means_two_things_in_a_view() -> None:
-    # GIVEN all actions with the sort letters of all lists WHEN laid side by side THEN none clash
+def test_no_keys_clash_in_any_view() -> None:
     assert [clash.text for clash in clashes(EVERY)] == []
 
 
 @pytest.mark.parametrize("preset", PRESETS)
 def test_no_preset_takes_a_sort_letter(preset: str) -> None:
-    # GIVEN a preset WHEN its keymap is built with all lists THEN nothing had to be given up
     assert Keymap(EVERY, preset=preset).clashes == []
 
 
-def test_lists_and_views_are_the_same() -> None:
+def test_every_table_has_a_view() -> None:
     # GIVEN the lists and the views WHEN compared THEN each list has a view, and each view of rows a list
     assert set(TABLES) <= set(VIEWS)
     assert set(TABLES) >= TABLE_IDS
@@ -35,19 +33,17 @@ def test_lists_and_views_are_the_same() -> None:
 
 
 @pytest.mark.parametrize("view", sorted(TABLES))
-def test_rows_have_the_kind_that_their_view_says(view: str) -> None:
-    # GIVEN a list of one kind WHEN its view is asked THEN actions on that kind have a place there
+def test_table_kind_matches_its_view(view: str) -> None:
     kind = TABLES[view].kind
     assert kind is None or kind in VIEWS[view].kinds
 
 
 @pytest.mark.parametrize("view", sorted(TABLES))
 def test_every_list_can_be_filtered_by_each_of_its_fields(view: str) -> None:
-    # GIVEN a list with rows WHEN filtered by a field it names THEN nothing is wrong with the field
     table = TABLES[view]
     snapshot = swarm()
     rows = list(table.rows(snapshot, Location(view)))
     for field in fields(table):
-        found = compile_filter(f"{field}=zzz", table)
-        assert found.error == ""
-        assert [row for row in rows if found.predicate(row, moment(snapshot))] == []
+        row_filter = compile_filter(f"{field}=zzz", table)
+        assert row_filter.error == ""
+        assert [row for row in rows if row_filter.predicate(row, render_context(snapshot))] == []

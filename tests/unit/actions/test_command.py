@@ -1,4 +1,4 @@
-"""The ``:`` line: what is typed, what it means, how it completes."""
+"""The ``:`` command line: parsing, completion and history."""
 
 from __future__ import annotations
 
@@ -29,31 +29,31 @@ CONTAINER = Key(Kind.CONTAINER, "ctr-web-1")
 
 
 def known(*targets: Key, view: str = "services", readonly: bool = False, **more: Any) -> LineContext:
-    place = Location(view, **more)
-    ui = FakeUi(place, readonly)
+    location = Location(view, **more)
+    ui = FakeUi(location, readonly)
     return LineContext(
         keymap=KEYMAP,
         ui=ui,
         snapshot=swarm(),
-        location=place,
+        location=location,
         targets=targets,
         tables=TABLES,
         contexts=("default", "prod-eu"),
     )
 
 
-def asked(text: str, here: LineContext | None = None) -> tuple[Any, ...]:
+def first_ui_call(text: str, context: LineContext | None = None) -> tuple[Any, ...]:
     """Calls to the user interface when a line runs."""
-    found = parse(text, here or known())
-    assert isinstance(found, ParsedCommand), found
-    found.action.run(found.context)
-    ui = found.context.ui
+    command = parse(text, context or known())
+    assert isinstance(command, ParsedCommand), command
+    command.action.run(command.context)
+    ui = command.context.ui
     assert isinstance(ui, FakeUi)
-    return ui.asked[0]
+    return ui.calls[0]
 
 
 @pytest.mark.parametrize(
-    ("text", "place"),
+    ("text", "location"),
     [
         ("svc", Location("services")),
         (":services", Location("services")),
@@ -78,13 +78,12 @@ def asked(text: str, here: LineContext | None = None) -> tuple[Any, ...]:
         ("svc\u00a0web", Location("services", filter="web")),
     ],
 )
-def test_views_have_short_words(text: str, place: Location) -> None:
-    # GIVEN a view's word, with a filter or without WHEN it runs THEN the view is shown
-    assert asked(text) == ("go", place, False)
+def test_views_have_aliases(text: str, location: Location) -> None:
+    assert first_ui_call(text) == ("go", location, False)
 
 
 @pytest.mark.parametrize(
-    ("text", "place"),
+    ("text", "location"),
     [
         ("logs web", Location("logs", (WEB,))),
         ("log db", Location("logs", (DB,))),
@@ -100,9 +99,9 @@ def test_views_have_short_words(text: str, place: Location) -> None:
         ("front", Location("endpoints", (Key(Kind.NETWORK, "net-front"),))),
     ],
 )
-def test_verbs_take_names(text: str, place: Location) -> None:
-    # GIVEN a verb with a name WHEN it runs THEN it is done to what has the name, on a path of its own
-    assert asked(text, known(view="tasks", scope=(DB,))) == ("go", place, False)
+def test_verbs_take_names(text: str, location: Location) -> None:
+    # GIVEN a verb with a name WHEN it runs THEN it applies to that object, with a new path
+    assert first_ui_call(text, known(view="tasks", scope=(DB,))) == ("go", location, False)
 
 
 @pytest.mark.parametrize(
@@ -146,38 +145,35 @@ def test_verbs_take_names(text: str, place: Location) -> None:
         ("docker context ls", Location("contexts")),
     ],
 )
-def test_dockers_lines_mean_views(text: str, expected: Location) -> None:
-    # GIVEN a docker command WHEN it runs THEN the view that shows the same is shown
-    assert asked(text) == ("go", expected, False)
+def test_read_only_docker_commands_open_views(text: str, expected: Location) -> None:
+    assert first_ui_call(text) == ("go", expected, False)
 
 
 def test_dockers_exec_opens_a_shell() -> None:
-    # GIVEN what people type WHEN it runs THEN a command runs in the container
-    what, key, request = asked("docker exec -it -u root nginx bash -l")
+    what, key, request = first_ui_call("docker exec -it -u root nginx bash -l")
     assert (what, key) == ("shell", Key(Kind.CONTAINER, "ctr-plain"))
     assert (request.command, request.user) == (("bash", "-l"), "root")
 
 
 def test_docker_context_use_connects() -> None:
-    # GIVEN a context's name WHEN docker's line runs THEN it is connected to
-    assert asked("docker context use prod-eu") == ("call", "context", "prod-eu")
+    assert first_ui_call("docker context use prod-eu") == ("call", "context", "prod-eu")
 
 
 @pytest.mark.parametrize(
-    ("text", "sentence"),
+    ("text", "message"),
     [
         ("", "Type a view, a command or a docker command."),
-        ("servcies", "There is no command or object called servcies. Did you mean services?"),
-        ("qqqqqq", "There is no command or object called qqqqqq. :help lists the verbs, tab completes."),
+        ("servcies", "No command or object named servcies. Did you mean services?"),
+        ("qqqqqq", "No command or object named qqqqqq. :help lists the commands, tab completes."),
         ("logs wbe", "There is no service, task, container or stack wbe. Did you mean web?"),
         ("logs front", "There is no service, task, container or stack front."),
         ("logs web db", ":logs takes one name."),
         ("logs", ":logs needs the name of a service, task, container or stack: :logs NAME."),
-        ("why db", "db has all replicas, 1 of 1; a trace tells what it cannot reach."),
+        ("why db", "db has all replicas, 1 of 1; use trace for connectivity problems."),
         ("owner db", "db belongs to no stack."),
-        ("shell db", "db runs on worker-1, which is not reached from here."),
+        ("shell db", "db runs on worker-1, which is unreachable from here."),
         ("exec", "exec needs a name: :exec NAME -- COMMAND."),
-        ("exec db -- ls", "db runs on worker-1, which is not reached from here."),
+        ("exec db -- ls", "db runs on worker-1, which is unreachable from here."),
         ("exec web -u", "-u needs a value: -u USER."),
         ("exec 'web", "A quote is not closed."),
         ("quit now", ":quit takes no argument."),
@@ -188,7 +184,7 @@ def test_docker_context_use_connects() -> None:
         ("since 5m", ":since works in Logs, not in Services."),
         ("docker", "docker needs a command, such as service ls."),
         ("docker service", "docker service needs one of ls, list, ps, logs, inspect."),
-        ("docker -H tcp://x ps", "The engine is chosen with :ctx; leave -H out."),
+        ("docker -H tcp://x ps", "Use :ctx to choose the engine; omit -H."),
         ("docker service scale web", "invalid scale specifier 'web'; SERVICE=REPLICAS."),
         ("docker service create --replicaz 3 nginx", "unknown flag: --replicaz; did you mean --replicas?"),
         ("docker build .", "docker build is not available here yet."),
@@ -197,76 +193,71 @@ def test_docker_context_use_connects() -> None:
         ("docker service ps nope", "There is no service nope."),
     ],
 )
-def test_what_means_nothing_is_a_sentence(text: str, sentence: str) -> None:
-    # GIVEN a line with a mistake WHEN it is read THEN a sentence says what would be right
-    assert parse(text, known()) == sentence
+def test_invalid_command_gives_an_error(text: str, message: str) -> None:
+    assert parse(text, known()) == message
 
 
-def test_a_verb_without_a_name_is_done_to_the_row() -> None:
-    # GIVEN a service under the cursor inside a stack WHEN its verb is typed alone THEN it is meant, path and all
+def test_verb_without_a_name_applies_to_the_selected_row() -> None:
     stack = Key(Kind.STACK, "shop")
-    here = known(WEB, scope=(stack,))
-    assert asked("logs", here) == ("go", Location("logs", (stack, WEB)), False)
+    context = known(WEB, scope=(stack,))
+    assert first_ui_call("logs", context) == ("go", Location("logs", (stack, WEB)), False)
 
 
-def test_a_command_for_nodes_keeps_its_own_operators() -> None:
-    # GIVEN a command line for the machines in which docker stands behind an operator WHEN read THEN it is one command
+def test_nodes_command_keeps_its_shell_operators() -> None:
     (text,) = docker_lines.separate("nodes -- cd /srv && docker compose ps")
     assert text == "nodes -- cd /srv && docker compose ps"
 
 
 def test_since_takes_a_span_in_the_logs() -> None:
-    # GIVEN the logs WHEN a span is typed THEN it goes along; one that is none is a sentence
-    assert asked("since 5m", known(view="logs")) == ("call", "logs-since", "5m")
-    assert parse("since yesterday", known(view="logs")) == (
-        "yesterday is not a time span; write 90s, 5m, 2h, 1d or all."
-    )
+    # GIVEN the logs WHEN a time span is typed THEN it is applied; an invalid one is an error
+    assert first_ui_call("since 5m", known(view="logs")) == ("call", "logs-since", "5m")
+    assert parse("since yesterday", known(view="logs")) == ("yesterday is not a time span; use 90s, 5m, 2h, 1d or all.")
 
 
 def test_a_read_only_session_refuses_a_shell() -> None:
-    # GIVEN a read-only session WHEN a shell is typed THEN the reason is said
     assert parse("shell web", known(readonly=True)) == "This session is read-only."
 
 
 @pytest.mark.parametrize(
-    ("text", "sentence", "runs"),
+    ("text", "message", "runs"),
     [
         ("svc", "Services: list of services.", True),
         ("svc web", "Services: list of services, filtered by web.", True),
-        ("logs web", "Follows the log; of a service, the logs of all its tasks: service web.", True),
+        ("logs web", "Follows the log; for a service, the logs of all its tasks: service web.", True),
         ("ctx prod-eu", "Connects to the docker context prod-eu.", True),
-        ("exec web -u root -- id", "Runs id in container web.1.abc as root, with the whole terminal.", True),
+        ("exec web -u root -- id", "Runs id in container web.1.abc as root, full screen.", True),
         ("docker node ls", "Nodes: list of nodes.", True),
-        ("nope", "There is no command or object called nope. Did you mean open?", False),
+        ("nope", "No command or object named nope. Did you mean open?", False),
     ],
 )
-def test_what_enter_would_do_is_said_before(text: str, sentence: str, runs: bool) -> None:
-    # GIVEN a line WHEN it is looked at THEN its sentence, and whether enter runs it
-    assert explain(text, known()) == (sentence, runs)
+def test_explain_describes_what_enter_does(text: str, message: str, runs: bool) -> None:
+    assert explain(text, known()) == (message, runs)
 
 
 @pytest.mark.parametrize(
-    ("commands", "sentence", "marked"),
+    ("commands", "message", "marked"),
     [
         (("service create --name web nginx", "service create --name db nginx"), "Command 1 of 2", "web"),
         (("service create --name new nginx", "service create --nam db nginx"), "Command 2 of 2", "--nam"),
-        (("service create --name web nginx", "service ls"), "Command 2 of 2 is no change", "docker service ls"),
+        (
+            ("service create --name web nginx", "service ls"),
+            "Command 2 of 2 is not a supported change",
+            "docker service ls",
+        ),
     ],
 )
-def test_of_several_commands_the_marks_stand_at_the_one_that_is_spoken_of(
-    commands: tuple[str, ...], sentence: str, marked: str
-) -> None:
+def test_error_span_points_into_the_failing_command(commands: tuple[str, ...], message: str, marked: str) -> None:
     # GIVEN commands that were pasted together WHEN one is wrong
     for between in ("\n", " && "):
         text = between.join(f"docker {command}" for command in commands)
-        assert sentence in explain(text, known())[0]
-        # THEN what is wrong in just that one is marked
+        assert message in explain(text, known())[0]
+        # THEN only the error in that command is marked
         start, end = error_span(text, known())
         assert text[start:end] == marked
 
 
-def lines(text: str, here: LineContext | None = None) -> list[str]:
-    return [one.insert for one in complete(text, len(text), here or known())]
+def lines(text: str, context: LineContext | None = None) -> list[str]:
+    return [item.insert for item in complete(text, len(text), context or known())]
 
 
 def test_forward_completes_to_the_ports_of_the_row_then_to_containers() -> None:
@@ -274,15 +265,15 @@ def test_forward_completes_to_the_ports_of_the_row_then_to_containers() -> None:
     state = swarm()
     ports = tuple(PortBinding(container_port=port) for port in (8000, 443))
     containers = {**state.containers, nginx.id: msgspec.structs.replace(state.containers[nginx.id], ports=ports)}
-    here = replace(known(nginx), snapshot=replace(state, containers=containers))
+    context = replace(known(nginx), snapshot=replace(state, containers=containers))
     # GIVEN a row WHEN nothing is typed THEN its ports come first, then what has containers, and no file
-    assert lines("forward ", here)[:3] == ["forward 443", "forward 8000", "forward db "]
+    assert lines("forward ", context)[:3] == ["forward 443", "forward 8000", "forward db "]
     # WHEN a container is named THEN its ports alone
-    assert lines("forward nginx 8", here) == ["forward nginx 8000"]
-    # THEN what is missing is said, and what it needs
-    assert "needs a port: :forward PORT, or NAME PORT" in str(parse("forward", here))
+    assert lines("forward nginx 8", context) == ["forward nginx 8000"]
+    # THEN missing arguments are reported
+    assert "needs a port: :forward PORT, or NAME PORT" in str(parse("forward", context))
     assert "needs a container and a port: :forward NAME PORT" in str(parse("forward", known()))
-    assert parse("forward old 80", here) == "old is exited; a port needs a running one."
+    assert parse("forward old 80", context) == "old is exited; forwarding needs a running container."
 
 
 @pytest.mark.parametrize(
@@ -313,61 +304,57 @@ def test_forward_completes_to_the_ports_of_the_row_then_to_containers() -> None:
     ],
 )
 def test_lines_complete(text: str, expected: list[str]) -> None:
-    # GIVEN the beginning of a line WHEN completed THEN all that it may become, best first
-    found = lines(text)
+    # GIVEN a prefix WHEN it is completed THEN all matches are listed, best first
+    completions = lines(text)
     if text == "S":
-        # By their names, before the aliases; which others there are is no matter here.
-        assert [one for one in found if one in expected] == expected
+        # Names come before aliases; other matches do not matter here.
+        assert [item for item in completions if item in expected] == expected
     else:
-        assert found == expected
+        assert completions == expected
 
 
 def test_a_verb_is_offered_for_the_row() -> None:
-    # GIVEN a service under the cursor WHEN a verb begins THEN the whole line is offered, with its key
-    found = {one.text: (one.insert, one.key) for one in complete("lo", 2, known(WEB))}
-    assert found[":logs web"] == ("logs web", "l")
+    # GIVEN a selected service WHEN a verb is started THEN the whole command is offered, with its key
+    result = {item.text: (item.insert, item.key) for item in complete("lo", 2, known(WEB))}
+    assert result[":logs web"] == ("logs web", "l")
 
 
 def test_names_are_offered_bare() -> None:
-    # GIVEN the beginning of a name WHEN completed THEN the name is there with what it is
-    found = complete("ngi", 3, known())
-    assert [(one.text, one.description) for one in found] == [
-        (":nginx", "container; goes to it"),
-        (":nginx:1.27", "image; goes to it"),
+    completions = complete("ngi", 3, known())
+    assert [(item.text, item.description) for item in completions] == [
+        (":nginx", "container; go to it"),
+        (":nginx:1.27", "image; go to it"),
     ]
 
 
-def test_what_stands_behind_the_cursor_is_not_looked_at() -> None:
-    # GIVEN the cursor inside the line WHEN completed THEN only what is before it counts
-    assert [one.insert for one in complete("themexyz", 5, known())] == ["theme "]
+def test_text_after_the_cursor_is_ignored() -> None:
+    assert [item.insert for item in complete("themexyz", 5, known())] == ["theme "]
 
 
 @given(st.text(max_size=60))
 def test_no_line_raises(text: str) -> None:
-    # GIVEN any text WHEN read, explained and completed THEN there is always an answer
-    here = known(WEB)
-    assert isinstance(parse(text, here), ParsedCommand | str)
-    assert explain(text, here)[0]
-    complete(text, len(text), here)
+    context = known(WEB)
+    assert isinstance(parse(text, context), ParsedCommand | str)
+    assert explain(text, context)[0]
+    complete(text, len(text), context)
 
 
 @given(
     st.lists(st.sampled_from([word for line in docker_lines.LINES for word in line.words] + ["web", "-f", "--", "'"]))
 )
 def test_no_docker_line_raises(words: list[str]) -> None:
-    # GIVEN docker words in any order WHEN read THEN there is always an answer
     assert parse(" ".join(["docker", *words]), known())
 
 
 # History
 
 
-def test_lines_are_walked_and_come_back() -> None:
-    # GIVEN two lines that were run, and one begun
+def test_history_moves_up_and_down() -> None:
+    # GIVEN two lines that were run
     history = CommandHistory()
     history.add("svc")
     history.add("logs web")
-    # WHEN walked up and down THEN each is there, and at the end what was typed
+    # WHEN moving up and down THEN each appears, and at the end the typed text
     assert history.walk(-1, "") == "logs web"
     assert history.walk(-1, "logs web") == "svc"
     assert history.walk(-1, "svc") is None
@@ -376,8 +363,7 @@ def test_lines_are_walked_and_come_back() -> None:
     assert history.walk(1, "") is None
 
 
-def test_what_is_typed_narrows_the_walk() -> None:
-    # GIVEN lines of two verbs WHEN one is begun THEN only its lines are walked
+def test_history_is_filtered_by_the_typed_prefix() -> None:
     history = CommandHistory()
     for line in ("logs web", "svc", "logs db"):
         history.add(line)
@@ -386,7 +372,7 @@ def test_what_is_typed_narrows_the_walk() -> None:
     assert history.walk(-1, "logs web") is None
 
 
-def test_history_is_private_and_kept(tmp_path: Path) -> None:
+def test_history_is_persisted_and_private(tmp_path: Path) -> None:
     # GIVEN a file in the state folder WHEN a line is run THEN it is there next time, for its owner alone
     path = tmp_path / "state" / "dnet-tui" / "history"
     CommandHistory(path).add("svc")
@@ -396,7 +382,7 @@ def test_history_is_private_and_kept(tmp_path: Path) -> None:
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
 
 
-def test_a_history_that_cannot_be_written_is_none(tmp_path: Path) -> None:
+def test_unwritable_history_is_kept_in_memory(tmp_path: Path) -> None:
     # GIVEN a path below a file WHEN a line is run THEN nothing is raised, and it is kept in memory
     (tmp_path / "file").write_text("")
     history = CommandHistory(tmp_path / "file" / "history")
@@ -404,8 +390,7 @@ def test_a_history_that_cannot_be_written_is_none(tmp_path: Path) -> None:
     assert history.lines == ("svc",)
 
 
-def test_a_line_with_a_blank_in_front_is_not_kept() -> None:
-    # GIVEN what shells do WHEN a line begins with a blank THEN it is forgotten
+def test_line_with_a_leading_space_is_not_stored() -> None:
     history = CommandHistory()
     history.add(" exec web -e TOKEN=x")
     assert history.lines == ()

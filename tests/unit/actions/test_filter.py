@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from backends.model import Container, Node, Service, Snapshot
 from backends.model.load import Load, NodeLoad
-from tests.unit.actions.support import moment, services_table, swarm
+from tests.unit.actions.support import render_context, services_table, swarm
 from tests.unit.tables import tables_world
 from tui.actions.line.filter import available_values, compile_filter, fields
 from tui.frame.interest import interest_of
@@ -23,8 +23,8 @@ ROWS = list(SNAPSHOT.services.values())
 
 
 def names(text: str, *, typing: bool = False) -> list[str]:
-    found = compile_filter(text, services_table(), typing=typing)
-    return [row.name for row in ROWS if found.predicate(row, moment(SNAPSHOT))]
+    row_filter = compile_filter(text, services_table(), typing=typing)
+    return [row.name for row in ROWS if row_filter.predicate(row, render_context(SNAPSHOT))]
 
 
 @pytest.mark.parametrize(
@@ -57,42 +57,37 @@ def names(text: str, *, typing: bool = False) -> list[str]:
         ("!", []),
     ],
 )
-def test_a_text_keeps_the_rows_it_means(text: str, expected: list[str]) -> None:
-    # GIVEN a list of two services WHEN it is filtered THEN those stay that the text means
+def test_filter_keeps_the_matching_rows(text: str, expected: list[str]) -> None:
     assert names(text) == expected
 
 
-def test_a_fields_value_is_whole_words() -> None:
-    # GIVEN two services whose states differ WHEN a value is only the beginning of one's THEN it is none
+def test_field_value_matches_whole_words() -> None:
     assert names("state=fail") == []
 
 
-def test_while_typing_the_last_value_is_a_beginning() -> None:
-    # GIVEN a field's value that is not typed to its end
-    # WHEN the list narrows meanwhile THEN the rows that it may become are kept
+def test_last_value_is_a_prefix_while_typing() -> None:
     assert names("state=fail", typing=True) == ["web"]
     assert names("state=", typing=True) == ["web", "db"]
     assert names("label=tier=fr", typing=True) == ["web"]
 
 
-def test_a_field_that_is_none_names_those_that_are() -> None:
-    # GIVEN a list WHEN a field is named that it has not
-    found = compile_filter("stat=failing", services_table())
-    # THEN the sentence names the list's fields and the nearest
-    assert found.error == (
+def test_unknown_field_lists_the_valid_ones() -> None:
+    row_filter = compile_filter("stat=failing", services_table())
+    # THEN the error lists the fields and the closest match
+    assert row_filter.error == (
         "Services has no field stat; fields are state, label, name, image, replicas, age. Did you mean state?"
     )
 
 
-def test_a_broken_regular_expression_is_looked_for_as_it_stands() -> None:
+def test_invalid_regex_is_matched_literally() -> None:
     # GIVEN a service with a bracket in its image
     row = Service(id="1", name="a", image="we[b")
     # WHEN the bracket is typed
-    found = compile_filter("we[b", services_table())
-    # THEN it is found as text, and the sentence says so
-    assert found.predicate(row, moment())
-    assert "is no regular expression" in found.error
-    assert found.error.endswith("\\( means the character itself.")
+    row_filter = compile_filter("we[b", services_table())
+    # THEN it is matched as text, with an error message
+    assert row_filter.predicate(row, render_context())
+    assert "is not a valid regular expression" in row_filter.error
+    assert row_filter.error.endswith("use \\( for a literal character.")
 
 
 def test_rows_are_read_once() -> None:
@@ -110,41 +105,38 @@ def test_rows_are_read_once() -> None:
     )  # fmt: skip
     # WHEN the same rows are tested by one filter after another, as letters are typed
     for text in ("w", "we", "web !api"):
-        found = compile_filter(text, spec)
-        assert [row.name for row in ROWS if found.predicate(row, moment(SNAPSHOT))] == ["web"]
+        row_filter = compile_filter(text, spec)
+        assert [row.name for row in ROWS if row_filter.predicate(row, render_context(SNAPSHOT))] == ["web"]
     # THEN each was read once
     assert reads == ["web", "db"]
 
 
 def test_an_empty_filter_is_false() -> None:
-    # GIVEN blanks only WHEN compiled THEN the filter says that it does nothing
     assert not compile_filter("  ", services_table())
     assert compile_filter("a", services_table())
 
 
 def test_fields_are_declared_ones_then_labels_then_columns() -> None:
-    # GIVEN a list WHEN its fields are asked for THEN each is there once
     assert fields(services_table()) == ("state", "label", "name", "image", "replicas", "age")
 
 
 @given(st.text(max_size=40), st.booleans())
-def test_no_text_raises(text: str, typing: bool) -> None:
-    # GIVEN any text WHEN it is compiled and used THEN it answers for every row
-    found = compile_filter(text, services_table(), typing=typing)
+def test_no_filter_text_raises(text: str, typing: bool) -> None:
+    row_filter = compile_filter(text, services_table(), typing=typing)
     for row in ROWS:
-        assert found.predicate(row, moment(SNAPSHOT)) in (True, False)
+        assert row_filter.predicate(row, render_context(SNAPSHOT)) in (True, False)
 
 
-def test_the_values_of_a_field_are_counted_for_a_list_in_which_nothing_matches() -> None:
+def test_available_values_are_counted_when_nothing_matches() -> None:
     spec = TABLES["tasks"]
-    now = tables_world.moment()
+    now = tables_world.render_context()
     rows = list(spec.rows(now.snapshot, Location("tasks")))
-    # WHEN a state is looked for that is none of tasks
-    said = available_values("web state=failing", spec, rows, now)
-    # THEN those that there are are said, the most frequent first
-    assert said.startswith("States here: ")
-    assert re.search(r"failed \d+", said)
-    # AND of what is no field of the list nothing is
+    # WHEN filtering by a state that no task has
+    summary = available_values("web state=failing", spec, rows, now)
+    # THEN the existing states are listed, most frequent first
+    assert summary.startswith("States here: ")
+    assert re.search(r"failed \d+", summary)
+    # AND nothing is listed for an unknown field or a negation
     assert available_values("colour=red", spec, rows, now) == ""
     assert available_values("state!=failing", spec, rows, now) == ""
 
@@ -162,25 +154,24 @@ def test_the_values_of_a_field_are_counted_for_a_list_in_which_nothing_matches()
         ("net>0", []),
     ],
 )
-def test_figures_are_compared_where_they_are_known(text: str, expected: list[str]) -> None:
-    boxes = {name: Container(id=name * 12, name=name, state="running") for name in ("big", "small", "unread")}
+def test_metrics_are_compared_where_known(text: str, expected: list[str]) -> None:
+    containers = {name: Container(id=name * 12, name=name, state="running") for name in ("big", "small", "unread")}
     loads = {("big" * 12)[:12]: Load(80.0, 2 << 30), ("small" * 12)[:12]: Load(0.5, 1 << 30)}
     snapshot = Snapshot(
-        containers={box.id: box for box in boxes.values()}, load={"": NodeLoad(containers=loads, at=1.0)}
+        containers={container.id: container for container in containers.values()},
+        load={"": NodeLoad(containers=loads, at=1.0)},
     )
-    found = compile_filter(text, TABLES["containers"])
+    row_filter = compile_filter(text, TABLES["containers"])
     rows = TABLES["containers"].rows(snapshot, Location("containers"))
-    assert [row.name for row in rows if found.predicate(row, moment(snapshot))] == expected
-    assert (found.error, bool(found.metrics)) == ("", True)
+    assert [row.name for row in rows if row_filter.predicate(row, render_context(snapshot))] == expected
+    assert (row_filter.error, bool(row_filter.metrics)) == ("", True)
 
 
-def test_a_comparison_with_no_number_says_so_and_one_of_nothing_is_a_word() -> None:
-    assert compile_filter("cpu>much", TABLES["containers"]).error == (
-        "cpu>much compares with no number; write cpu>50 or cpu>1g."
-    )
+def test_comparison_needs_a_number_and_a_metric() -> None:
+    assert compile_filter("cpu>much", TABLES["containers"]).error == ("cpu>much needs a number; use cpu>50 or cpu>1g.")
     arrow = compile_filter("a->b", TABLES["containers"])
     assert (arrow.words, arrow.error) == (("a->b",), "")
-    # A text is no figure, although its column begins with the highest.
+    # A text column is not a metric, even if it sorts in descending order.
     assert compile_filter("conflict>1", TABLES["ports"]).words == ("conflict>1",)
 
 
@@ -189,21 +180,21 @@ def test_the_disk_of_a_node_is_compared_in_percent(text: str, expected: list[str
     nodes = {name: Node(id=name, hostname=name) for name in ("full", "free", "unread")}
     loads = {name: NodeLoad(disk=100, disk_free=left, at=1.0) for name, left in (("full", 10), ("free", 90))}
     world = Snapshot(nodes=nodes, load=loads)
-    found = compile_filter(text, TABLES["nodes"])
-    assert found.error == ""
-    assert [id for id, node in nodes.items() if found.predicate(node, moment(world))] == expected
+    row_filter = compile_filter(text, TABLES["nodes"])
+    assert row_filter.error == ""
+    assert [id for id, node in nodes.items() if row_filter.predicate(node, render_context(world))] == expected
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "original"),
     [
-        ("memm>10m", "Top has no figure memm; figures are cpu, mem, memory, net, "),
-        ("!foo<=1", "Top has no figure foo; figures are cpu, "),
+        ("memm>10m", "Top has no metric memm; metrics are cpu, mem, memory, net, "),
+        ("!foo<=1", "Top has no metric foo; metrics are cpu, "),
     ],
 )
-def test_a_figure_that_is_none_names_those_that_are(text: str, said: str) -> None:
+def test_unknown_metric_lists_the_valid_ones(text: str, original: str) -> None:
     error = compile_filter(text, TABLES["top"]).error
-    assert error.startswith(said)
+    assert error.startswith(original)
     assert error.endswith(" Did you mean mem?") == ("memm" in text)
 
 
@@ -217,10 +208,10 @@ def test_a_figure_that_is_none_names_those_that_are(text: str, said: str) -> Non
 )
 def test_used_addresses_are_compared_as_they_are_shown(text: str, expected: list[str]) -> None:
     # GIVEN networks of which some have no addresses to give out
-    table, now = TABLES["networks"], tables_world.moment()
-    found = compile_filter(text, table)
+    table, now = TABLES["networks"], tables_world.render_context()
+    row_filter = compile_filter(text, table)
     rows = table.rows(now.snapshot, Location("networks"))
-    assert [row.name for row in rows if found.predicate(row, now)] == expected
+    assert [row.name for row in rows if row_filter.predicate(row, now)] == expected
     # AND no load is read for that
     assert not interest_of(table, Location("networks"), (), None, now.snapshot).load
 
@@ -236,20 +227,20 @@ def test_used_addresses_are_compared_as_they_are_shown(text: str, expected: list
         ("net>5%", ["half", "free"]),
     ],
 )
-def test_a_part_is_one_of_the_limit(text: str, expected: list[str]) -> None:
-    boxes = {name * 3: Container(id=name * 3, name=name, state="running") for name in ("half", "free")}
+def test_percentage_is_relative_to_the_limit(text: str, expected: list[str]) -> None:
+    containers = {name * 3: Container(id=name * 3, name=name, state="running") for name in ("half", "free")}
     loads = {"halfhalfhalf": Load(9.0, 60, 100, processes=3), "freefreefree": Load(9.0, 60, received=2000.0)}
-    world = Snapshot(containers=boxes, load={"": NodeLoad(containers=loads, at=1.0)})
+    world = Snapshot(containers=containers, load={"": NodeLoad(containers=loads, at=1.0)})
     top = TABLES["top"]
-    found = compile_filter(text, top)
+    row_filter = compile_filter(text, top)
     rows = top.rows(world, Location("top"))
-    assert [row.name for row in rows if found.predicate(row, moment(world))] == expected
-    assert bool(found.error) == (text == "net>5%")
+    assert [row.name for row in rows if row_filter.predicate(row, render_context(world))] == expected
+    assert bool(row_filter.error) == (text == "net>5%")
 
 
 @pytest.mark.parametrize("view", ["services", "containers", "networks", "tasks"])
 def test_a_name_can_be_anchored_at_both_ends(view: str) -> None:
-    table, now = TABLES[view], tables_world.moment()
+    table, now = TABLES[view], tables_world.render_context()
     row = table.rows(now.snapshot, Location(view))[-1]
     name = row.service.name if view == "services" else row.name
     assert compile_filter(f"^{name}$", table).predicate(row, now)

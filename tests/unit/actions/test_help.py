@@ -24,7 +24,7 @@ WIDTHS = (20, 40, 60, 80, 100, 120, 160, 200)
 
 
 def test_the_footer_shows_the_keys_of_the_list() -> None:
-    # GIVEN a service under the cursor WHEN the footer is drawn at 160 THEN its keys stand first, help at the end
+    # GIVEN a selected service WHEN the footer is drawn at 160 THEN its keys come first, help at the end
     row = plain(footer(KEYMAP, on(WEB), 160, kind=Kind.SERVICE))
     assert (
         row
@@ -52,7 +52,7 @@ def test_the_footer_fits_and_has_eight_keys_at_most(view: str, width: int) -> No
     assert sum(style in ("strong bold", "faint") and not text.startswith(" ") for text, style in row) <= MAX_HINTS + 2
 
 
-def test_what_does_not_apply_is_dimmed() -> None:
+def test_unavailable_keys_are_dimmed() -> None:
     # GIVEN a service whose replica runs elsewhere WHEN the footer is drawn THEN the shell is faint, its place kept
     row = footer(KEYMAP, on(DB), 160, kind=Kind.SERVICE)
     assert ("x", "faint") in row
@@ -79,7 +79,7 @@ def test_the_detail_has_its_own_copy() -> None:
     assert "copy" not in titles
 
 
-def test_help_begins_with_the_focused_list() -> None:
+def test_help_starts_with_the_focused_list() -> None:
     # GIVEN services focused WHEN help is made THEN its group is first, then what works everywhere
     groups = help_groups(KEYMAP, on(WEB), kind=Kind.SERVICE)
     assert [group.title for group in groups] == [
@@ -91,12 +91,12 @@ def test_help_begins_with_the_focused_list() -> None:
         "Program",
         "Filter",
         "Shell",
-        "Signs",
+        "Symbols",
     ]
     assert [(row.key, row.text) for row in groups[0].rows[:4]] == [
         ("enter", "tasks"),
         ("o", "stack"),
-        ("u", "its networks"),
+        ("u", "networks"),
         ("w", "why"),
     ]
 
@@ -126,33 +126,30 @@ def test_every_row_of_help_is_on_the_page_at_any_width() -> None:
                 assert row.key in text
 
 
-def test_help_is_searched() -> None:
-    # GIVEN help WHEN a word is looked for THEN its rows stand with their sentences and words
+def test_help_can_be_searched() -> None:
     text = joined(help_page(KEYMAP, on(WEB), 100, kind=Kind.SERVICE, search="logs follow"))
-    assert "Follows the log; of a service, the logs of all its tasks.  :logs :log [NAME]" in text
-    assert "Signs" not in text
+    assert "Follows the log; for a service, the logs of all its tasks.  :logs :log [NAME]" in text
+    assert "Symbols" not in text
 
 
-def test_a_search_without_hits_says_so() -> None:
-    # GIVEN help WHEN a word is nowhere THEN a sentence, and the key that helps
-    assert joined(help_page(KEYMAP, on(WEB), 100, search="xyzzy")) == "No key or text matches.\nesc shows all again"
+def test_search_without_matches_shows_a_message() -> None:
+    assert joined(help_page(KEYMAP, on(WEB), 100, search="xyzzy")) == "No key or text matches.\nesc clears the search"
 
 
-def test_help_has_only_ascii_signs_where_asked() -> None:
-    # GIVEN a terminal with ASCII only WHEN the signs are listed THEN they are its own
+def test_help_uses_ascii_symbols_in_ascii_mode() -> None:
     groups = help_groups(KEYMAP, on(WEB), kind=Kind.SERVICE, ascii=True)
     assert next(row.key for row in groups[-1].rows) == "o"
 
 
-def test_the_page_of_keys_is_current() -> None:
-    # GIVEN docs/keys.md WHEN made anew THEN it is the same; `python -m tui.actions.docs` writes it
+def test_keys_doc_is_up_to_date() -> None:
+    # `python -m tui.actions.docs` regenerates docs/keys.md.
     from tui.tables.registry import TABLES
 
     path = Path(__file__).parents[3] / "docs" / "keys.md"
     assert path.read_text(encoding="utf-8") == docs(TABLES)
 
 
-def test_the_page_of_keys_names_every_action() -> None:
+def test_keys_doc_lists_every_action() -> None:
     # GIVEN the page WHEN read THEN each action's id is on it, sort keys by list
     tables = {"services": services_table()}
     text = docs(tables)
@@ -162,22 +159,22 @@ def test_the_page_of_keys_names_every_action() -> None:
     assert "| Services | `N` name, `R` replicas |" in text
 
 
-def test_help_of_a_page_that_takes_keys_has_them_first_and_no_key_that_is_hidden() -> None:
+def test_page_keys_come_first_and_shadowed_keys_are_hidden() -> None:
     # GIVEN the page of tokens, where c copies a line and j joins
     groups = help_groups(KEYMAP, on(view="tokens"))
     # THEN its own keys come first
-    assert [group.title for group in groups[:3]] == ["Tokens", "With autolock", "A secret in sight"]
-    assert ("w", "worker's token") in [(row.key, row.text) for row in groups[0].rows]
-    # AND what cannot be had here by that key is not shown by it
+    assert [group.title for group in groups[:3]] == ["Tokens", "With autolock", "Secret revealed"]
+    assert ("w", "worker token") in [(row.key, row.text) for row in groups[0].rows]
+    # AND global keys that the page shadows are not shown
     rest = {row.key for group in groups[3:] for row in group.rows}
     assert "c" not in rest
     assert not any(key.split()[0] == "j" for key in rest if key)
 
 
-def test_help_of_a_page_that_one_types_in_has_only_what_can_be_pressed_there() -> None:
-    # GIVEN the page that asks for a key WHEN its help is made
+def test_help_of_an_input_page_lists_only_usable_keys() -> None:
+    # GIVEN the page that prompts for the unlock key
     groups = help_groups(KEYMAP, on(view="unlock"))
     # THEN help is on F9, and neither views nor filters are there
-    assert [group.title for group in groups] == ["Unlock", "Typing", "Everywhere", "Signs"]
+    assert [group.title for group in groups] == ["Unlock", "Typing", "Everywhere", "Symbols"]
     everywhere = next(group for group in groups if group.title == "Everywhere")
     assert {row.key for row in everywhere.rows} == {"^p", "F9", "esc", "^q"}

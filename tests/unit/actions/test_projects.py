@@ -41,14 +41,14 @@ LONE = Container(id="id-lone", name="lone", state="running")
 
 
 def pressed(key: str, snapshot: Snapshot) -> tuple[str, ...]:
-    """The docker commands that a key on the project comes to."""
+    """Returns the docker commands that a key runs for the project."""
     action = Keymap(ACTIONS).resolve(key, view="stacks", kind=Kind.PROJECT)
     assert action is not None
     ui = FakeUi(Location("stacks"))
     context = on(BLOG, view="stacks", snapshot=snapshot, ui=ui)
     assert availability(action, context) is True
     assert not inspect.isawaitable(action.run(context))
-    ((_, lines, _, _, targets),) = ui.asked
+    ((_, lines, _, _, targets),) = ui.calls
     assert BLOG in targets
     return tuple(lines)
 
@@ -59,18 +59,18 @@ def test_a_project_is_a_row_with_its_containers() -> None:
     snapshot = plain_engine(*PARTS[:2], part("web", state="exited"), run, LONE)
     # WHEN it is listed
     (row,) = PROJECTS.rows(snapshot, Location("stacks"))
-    moment = RenderContext(snapshot, 1000.0)
-    cells = {column.id: column.cell(row, moment) for column in PROJECTS.columns}
+    ctx = RenderContext(snapshot, 1000.0)
+    cells = {column.id: column.cell(row, ctx) for column in PROJECTS.columns}
     # THEN it counts those that run, and its detail names file and services
     assert cells["name"] == "blog"
     assert cells["tasks"] == (("2/3", ""),)
     assert PROJECTS.detail is not None
-    text = "\n".join(plain(line) for line in PROJECTS.detail(row, moment, 80).lines)
+    text = "\n".join(plain(line) for line in PROJECTS.detail(row, ctx, 80).lines)
     assert "/srv/blog.yaml" in text
     assert "app, db and web" in text
     # AND enter shows the same containers
     inside = Location("containers", (BLOG,))
-    assert {one.key.id for one in CONTAINERS.rows(snapshot, inside)} == {"id-app", "id-db", "id-web"}
+    assert {container.key.id for container in CONTAINERS.rows(snapshot, inside)} == {"id-app", "id-db", "id-web"}
     assert CONTAINERS.row is not None
     assert CONTAINERS.row(snapshot, inside, LONE.key) is None
 
@@ -83,21 +83,23 @@ def test_a_project_is_a_row_with_its_containers() -> None:
         ("ctrl+d", "docker rm --force blog-web-1 blog-app-1 blog-db-1"),
     ],
 )
-def test_what_depends_on_others_stops_first(key: str, line: str) -> None:
+def test_dependents_stop_first(key: str, line: str) -> None:
     assert pressed(key, plain_engine(*PARTS, LONE)) == (line,)
 
 
-def test_what_others_depend_on_starts_first() -> None:
+def test_dependencies_start_first() -> None:
     ended = [
-        part(one.labels["com.docker.compose.service"], one.labels["com.docker.compose.depends_on"], "exited")
-        for one in PARTS
+        part(
+            container.labels["com.docker.compose.service"], container.labels["com.docker.compose.depends_on"], "exited"
+        )
+        for container in PARTS
     ]
     assert pressed("s", plain_engine(*ended)) == ("docker start blog-db-1 blog-app-1 blog-web-1",)
 
 
-def test_a_circle_of_dependencies_is_in_the_order_of_names() -> None:
+def test_dependency_cycle_falls_back_to_name_order() -> None:
     snapshot = plain_engine(part("b", "a:x:true"), part("a", "b:x:true"))
-    assert [one.name for one in projects(snapshot)["blog"].containers] == ["blog-a-1", "blog-b-1"]
+    assert [container.name for container in projects(snapshot)["blog"].containers] == ["blog-a-1", "blog-b-1"]
 
 
 def test_a_swarm_has_stacks_and_no_projects() -> None:

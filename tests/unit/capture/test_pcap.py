@@ -12,19 +12,19 @@ from backends.errors import BackendError
 
 
 def _records(path: Path) -> list[tuple[int, int, int, bytes]]:
-    """Reads a file as its readers do; raises an error where it is not whole."""
-    data, found = path.read_bytes(), []
+    """Parses a pcap file; fails if it is truncated."""
+    data, records = path.read_bytes(), []
     assert struct.unpack("<IHHiIII", data[:24])[0::6] == (0xA1B2C3D4, 101)
     at = 24
     while at < len(data):
-        seconds, micro, kept, size = struct.unpack_from("<IIII", data, at)
-        found.append((seconds, micro, size, data[at + 16 : at + 16 + kept]))
-        at += 16 + kept
+        seconds, micro, captured, size = struct.unpack_from("<IIII", data, at)
+        records.append((seconds, micro, size, data[at + 16 : at + 16 + captured]))
+        at += 16 + captured
     assert at == len(data)
-    return found
+    return records
 
 
-def test_a_file_is_whole_at_every_moment_and_ends_at_its_limit(tmp_path: Path) -> None:
+def test_file_is_always_valid_and_stops_at_limit(tmp_path: Path) -> None:
     path = tmp_path / "web.pcap"
     file = PcapFile(str(path), limit=24 + 2 * 116)
     assert _records(path) == []
@@ -40,10 +40,10 @@ def test_a_file_is_whole_at_every_moment_and_ends_at_its_limit(tmp_path: Path) -
     assert len(_records(path)) == 2
 
 
-def test_no_file_is_replaced_and_none_is_left_empty(tmp_path: Path) -> None:
+def test_existing_file_is_kept_and_empty_file_removed(tmp_path: Path) -> None:
     path = tmp_path / "web.pcap"
     file = PcapFile(str(path), 1000)
-    with pytest.raises(BackendError, match="exists already"):
+    with pytest.raises(BackendError, match="already exists"):
         PcapFile(str(path), 1000)
     file.close()
     assert not path.exists()

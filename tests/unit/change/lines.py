@@ -1,4 +1,4 @@
-"""Strategies for lines of every verb, made from the flag tables."""
+"""Hypothesis strategies for command lines of every verb, built from the flag tables."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from tests.recorder.cases_run import RUN
 
 #: All docker commands that change something.
 VERBS = tuple(verb for noun in NOUNS for word, verb in verbs_of(noun).items() if word == verb.words[1])
-#: Those whose requests are ours: for stacks the CLI itself says what would be sent.
+#: Verbs whose requests dnet-tui builds itself; for stacks the docker CLI builds them.
 COMPARED = tuple(verb for verb in VERBS if verb.words[0] != "stack")
 
-#: Texts that a type reads, beyond what can be generated for it.
+#: Valid sample values for flag types that cannot be generated.
 SAMPLES: dict[str, list[str]] = {
     "bool": ["true", "false"],
     "float": ["0", "0.25", "1e-3", ".5"],
@@ -46,10 +46,10 @@ PRINTABLE = st.text(st.characters(codec="utf-8", exclude_categories=("Cs", "Cc")
 
 
 def texts(flag: Flag, tried: Sequence[str] = ()) -> st.SearchStrategy[str]:
-    """Texts that a flag takes: those that were tried at the CLI, where it has a type of its own."""
-    fitting = [text for text in tried if _reads(flag, text)]
-    if fitting:
-        return st.sampled_from(fitting)
+    """Valid values for a flag; those recorded from the CLI, if there are any."""
+    valid = [text for text in tried if _parses(flag, text)]
+    if valid:
+        return st.sampled_from(valid)
     if flag.choices:
         return st.sampled_from(flag.choices)
     if flag.type.name in SAMPLES:
@@ -58,11 +58,11 @@ def texts(flag: Flag, tried: Sequence[str] = ()) -> st.SearchStrategy[str]:
         return st.integers(0, 2**31).map(str)
     if flag.type.name == "list" and flag.type.hint:
         known = ["a=1", "a=two words", "10.0.0.1", "db:10.0.0.7", "example.com", "gpu=2", "A=", "x='y'"]
-        return st.sampled_from(known).filter(lambda text: _reads(flag, text))
+        return st.sampled_from(known).filter(lambda text: _parses(flag, text))
     return PRINTABLE
 
 
-def _reads(flag: Flag, text: str) -> bool:
+def _parses(flag: Flag, text: str) -> bool:
     try:
         flag.type.parse(text)
     except ValueError:
@@ -72,7 +72,7 @@ def _reads(flag: Flag, text: str) -> bool:
 
 @st.composite
 def lines(draw: st.DrawFn, verb: Verb) -> list[str]:
-    """Words of a line of a verb, flags in any order and spelling."""
+    """The argv of a command, with flags in any order and spelling."""
     words: list[str] = []
     names = draw(st.lists(st.sampled_from(sorted(verb.table)), max_size=8)) if verb.table else []
     for name in names if verb.name != "service create" else _once(_once(names, "mount"), "network"):
@@ -97,11 +97,11 @@ def arguments(draw: st.DrawFn, verb: Verb) -> list[str]:
         return [draw(st.sampled_from(["worker", "manager"]))]
     if verb.name == "service create":
         return [draw(name), *draw(st.lists(PRINTABLE, max_size=3))]
-    most = verb.min_args + 2 if verb.max_args is None else verb.max_args
-    return draw(st.lists(name, min_size=verb.min_args, max_size=most))
+    max_count = verb.min_args + 2 if verb.max_args is None else verb.max_args
+    return draw(st.lists(name, min_size=verb.min_args, max_size=max_count))
 
 
 def _once(names: list[str], name: str) -> list[str]:
-    """A flag once at the most: two mounts of one target, and one network twice, are refused."""
+    """Keeps only the first occurrence of a flag: duplicate mount targets and networks are rejected."""
     first = names.index(name) if name in names else -1
     return [n for i, n in enumerate(names) if n != name or i == first]

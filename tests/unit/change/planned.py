@@ -1,4 +1,4 @@
-"""Plans of lines, made with the stand-in engine."""
+"""Builds plans for command lines against the stub engine."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from backends.change.names import find_node
 from backends.change.plan import Plan, plan
 from backends.change.request import Request
 from backends.model import Snapshot
-from tests.unit.change.support import StandIn, recordings, surroundings
+from tests.unit.change.support import StandIn, command_environment, recordings
 from tests.unit.change.world import world
 
 BEFORE: dict[str, Any] = recordings("cli-recorded")[0]["befores"][0]
@@ -24,7 +24,7 @@ def request_of(line: str) -> Request:
 
 
 class _InWorld(StandIn):
-    """Agrees with a snapshot on its nodes; a service had another image before."""
+    """A stub engine whose nodes match a snapshot and whose service has a previous image."""
 
     def __init__(self, snapshot, **options):
         super().__init__(**options)
@@ -47,10 +47,10 @@ def planned(line: str, snapshot: Snapshot | None = None, **stand_in: Any) -> Pla
     snapshot, service = snapshot or world(), copy.deepcopy(BEFORE)
     del service["TaskTemplate"]["Placement"]["Constraints"]
     engine = _InWorld(snapshot, **{"service": service, **stand_in})
-    found = asyncio.run(plan(request_of(line), snapshot, engine, env=surroundings({})))
-    assert isinstance(found, Plan), found
-    return found
+    result = asyncio.run(plan(request_of(line), snapshot, engine, env=command_environment({})))
+    assert isinstance(result, Plan), result
+    return result
 
 
-def undo_line(found: Plan) -> str:
-    return render(found.undo.request) if found.undo.request is not None else ""
+def undo_line(change_plan: Plan) -> str:
+    return render(change_plan.undo.request) if change_plan.undo.request is not None else ""

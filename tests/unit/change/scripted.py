@@ -1,4 +1,4 @@
-"""An engine whose answers to writes a test decides, and a clock on which waiting takes no time."""
+"""A stub engine with scripted responses to writes, and a clock that never really sleeps."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.change.plan import compile_request
 from backends.change.request import Request
 from backends.change.steps import Compiled
 from backends.errors import BackendError, Conflict
-from tests.unit.change.support import StandIn, recordings, surroundings
+from tests.unit.change.support import StandIn, command_environment, recordings
 
 BEFORE: dict[str, Any] = recordings("cli-recorded")[0]["befores"][0]
 
@@ -35,16 +35,16 @@ class NoWait:
 
 
 class Scripted(StandIn):
-    """A stand-in whose writes are answered by what a test says, one after the other."""
+    """A stub engine that returns the given responses to writes, in order."""
 
-    def __init__(self, *answers: Json | BackendError | Callable[[Scripted, Json], Json], **more: Any) -> None:
+    def __init__(self, *responses: Json | BackendError | Callable[[Scripted, Json], Json], **more: Any) -> None:
         super().__init__(**{"service": copy.deepcopy(BEFORE), **more})
-        self.answers = list(answers)
+        self.responses = list(responses)
         self.sent: list[tuple[str, str, Json]] = []
         self.reads: dict[str, Json | BackendError] = {}
 
     async def connect(self) -> None:
-        """Nothing was lost."""
+        """Does nothing: the stub is always connected."""
 
     async def call(
         self,
@@ -57,30 +57,30 @@ class Scripted(StandIn):
         timeout: float | None = None,
     ) -> Json:
         if method == "GET":
-            for prefix, found in self.reads.items():
+            for prefix, stored in self.reads.items():
                 if path.startswith(prefix):
-                    if isinstance(found, BackendError):
-                        raise found
-                    return found
+                    if isinstance(stored, BackendError):
+                        raise stored
+                    return stored
             return await super().call(method, path, body=body)
         self.sent.append((method, path, body))
         created: Json = {"ID": "new"}
-        answer = self.answers.pop(0) if self.answers else created
-        if isinstance(answer, BackendError):
-            raise answer
-        return answer(self, body) if callable(answer) else answer
+        response = self.responses.pop(0) if self.responses else created
+        if isinstance(response, BackendError):
+            raise response
+        return response(self, body) if callable(response) else response
 
 
 OUT_OF_SEQUENCE = Conflict(
-    "It was changed by someone else meanwhile.",
+    "It was changed by someone else in the meantime.",
     status=500,
     original="rpc error: code = Unknown desc = update out of sequence",
 )
 
 
-async def compiled_line(line: str, engine: StandIn, around: CommandEnvironment | None = None) -> Compiled:
+async def compiled_line(line: str, engine: StandIn, env: CommandEnvironment | None = None) -> Compiled:
     request = parse_line(f"docker {line}")
     assert isinstance(request, Request), request
-    found = await compile_request(request, engine, around or surroundings({"FILE": "s3cret"}))
-    assert isinstance(found, Compiled), found
-    return found
+    result = await compile_request(request, engine, env or command_environment({"FILE": "s3cret"}))
+    assert isinstance(result, Compiled), result
+    return result

@@ -1,4 +1,4 @@
-"""The stand-in engine that the docker CLI's requests were recorded with, as a ``Lookup``, and the recordings."""
+"""The stub engine that the docker CLI's requests were recorded against, as a ``Lookup``, and the recordings."""
 
 from __future__ import annotations
 
@@ -47,8 +47,11 @@ PLATFORMS: list[Json] = [
 
 
 class StandIn:
-    """Names resolve as in the recordings: network X is ``nid-X``, secret X ``sid-X``, config X ``cid-X``, node X
-    ``node-X``; every registry look-up answers the same digest. ``log`` holds what was asked."""
+    """Resolves names as in the recordings.
+
+    Network X is ``nid-X``, secret X ``sid-X``, config X ``cid-X``, node X ``node-X``; every registry lookup returns the
+    same digest. ``log`` records the requests.
+    """
 
     def __init__(
         self,
@@ -83,7 +86,7 @@ class StandIn:
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        """Answers as the stand-in did."""
+        """Responds as during the recordings."""
         self.log.append((method, path, body))
         plain, _, query = path.partition("?")
         first, *rest = plain.strip("/").split("/")
@@ -123,7 +126,7 @@ class StandIn:
         return {"UnlockKey": "SWMKEY-1-xxx"} if plain == "/swarm/unlockkey" else {}
 
 
-def surroundings(files: Mapping[str, str], api_version: str = "") -> CommandEnvironment:
+def command_environment(files: Mapping[str, str], api_version: str = "") -> CommandEnvironment:
     """Files by name, ``FROM_ENV=yes`` in the environment, ``in`` on standard input."""
 
     def read(path: str) -> bytes:
@@ -142,27 +145,27 @@ def surroundings(files: Mapping[str, str], api_version: str = "") -> CommandEnvi
     )
 
 
-def compiled(argv: list[str], stand_in: StandIn, around: CommandEnvironment) -> Compiled | tuple[FlagError, ...]:
-    """From words to requests."""
-    request = parse_words(argv, around)
+def compiled(argv: list[str], stand_in: StandIn, env: CommandEnvironment) -> Compiled | tuple[FlagError, ...]:
+    """Parses and compiles an argv into API requests."""
+    request = parse_words(argv, env)
     if not isinstance(request, Request):
         return request
-    return asyncio.run(compile_request(request, stand_in, around))
+    return asyncio.run(compile_request(request, stand_in, env))
 
 
 @cache
 def recordings(name: str) -> list[dict[str, Any]]:
-    """Rows of a recording; the first is its head. Further files of it are called ``NAME-….jsonl.gz``."""
-    found = []
+    """Returns the rows of a recording, header first. Additional files are named ``NAME-….jsonl.gz``."""
+    rows = []
     for path in sorted(DATA.glob(f"{name}*.jsonl.gz")):
         with gzip.open(path, "rt") as file:
-            found += [json.loads(line) for line in file]
-    return found
+            rows += [json.loads(line) for line in file]
+    return rows
 
 
-#: Lists that the CLI writes in the random order of Go's maps when something is made; more of them in an update.
-MADE = frozenset({"GenericResources", "Config", "Ports", "Binds"})
-UPDATED = MADE | {"Env", "Secrets", "Configs"}
+#: Lists that the CLI writes in Go's random map order on create; an update has more of them.
+UNORDERED_ON_CREATE = frozenset({"GenericResources", "Config", "Ports", "Binds"})
+UPDATED = UNORDERED_ON_CREATE | {"Env", "Secrets", "Configs"}
 
 
 def as_cli_29(body: Any) -> Any:
@@ -182,16 +185,16 @@ def as_cli_29(body: Any) -> Any:
 
 def unordered(body: Any, lists: Collection[str] = UPDATED) -> Any:
     """A body with those lists sorted that the CLI writes in the random order of Go's maps."""
-    found = copy.deepcopy(body)
-    if not isinstance(found, dict):
-        return found
-    task = found.get("TaskTemplate") or {}
+    result = copy.deepcopy(body)
+    if not isinstance(result, dict):
+        return result
+    task = result.get("TaskTemplate") or {}
     container = task.get("ContainerSpec") or {}
-    places: list[tuple[Any, str]] = [(container, key) for key in ("Env", "Secrets", "Configs")]
-    places.append(((task.get("Resources") or {}).get("Reservations") or {}, "GenericResources"))
-    places += [(found.get("IPAM") or {}, "Config"), (found.get("EndpointSpec") or {}, "Ports")]
-    places += [(found, "Env"), (found.get("HostConfig") or {}, "Binds")]
-    for holder, key in places:
-        if key in lists and isinstance(holder.get(key), list):
-            holder[key].sort(key=lambda value: json.dumps(value, sort_keys=True))
-    return found
+    fields: list[tuple[Any, str]] = [(container, key) for key in ("Env", "Secrets", "Configs")]
+    fields.append(((task.get("Resources") or {}).get("Reservations") or {}, "GenericResources"))
+    fields += [(result.get("IPAM") or {}, "Config"), (result.get("EndpointSpec") or {}, "Ports")]
+    fields += [(result, "Env"), (result.get("HostConfig") or {}, "Binds")]
+    for parent, key in fields:
+        if key in lists and isinstance(parent.get(key), list):
+            parent[key].sort(key=lambda value: json.dumps(value, sort_keys=True))
+    return result

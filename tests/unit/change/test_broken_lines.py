@@ -1,4 +1,4 @@
-"""Broken lines each give one sentence at the right place."""
+"""Each invalid command line gives one error message with the right span."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.change.plan import compile_request
 from backends.change.request import Request
 from backends.change.verbs import verb_named
 from tests.recorder.state import BEFORES, FILES
-from tests.unit.change.support import DATA, StandIn, surroundings
+from tests.unit.change.support import DATA, StandIn, command_environment
 
 
 def _rows(name: str) -> list[tuple[str, str, str, str]]:
@@ -27,8 +27,8 @@ def _rows(name: str) -> list[tuple[str, str, str, str]]:
         typed, _, rest = line.partition(" => ")
         match = re.fullmatch(r"(\S+) \|(?: (.*?) )?\| (.*)", rest)
         assert match, line
-        flag, mark, sentence = match[1], (match[2] or "").strip(), match[3]
-        rows.append((_plain(typed), "" if flag == "-" else flag, _plain(mark), _plain(sentence)))
+        flag, mark, message = match[1], (match[2] or "").strip(), match[3]
+        rows.append((_plain(typed), "" if flag == "-" else flag, _plain(mark), _plain(message)))
     return rows
 
 
@@ -41,39 +41,38 @@ ROWS = _rows("broken-lines.txt")
 REFUSED = _rows("refused-lines.txt")
 
 
-def test_there_are_two_hundred() -> None:
-    # THEN the file holds what the name promises
+def test_data_files_have_at_least_250_cases() -> None:
     assert len(ROWS) + len(REFUSED) >= 250
 
 
-@pytest.mark.parametrize(("typed", "flag", "mark", "sentence"), ROWS, ids=[row[0] for row in ROWS])
-def test_a_broken_line(typed: str, flag: str, mark: str, sentence: str) -> None:
-    # WHEN it is read
-    found = parse_line(typed)
-    # THEN there is one error, at the right flag and place
-    assert isinstance(found, tuple)
-    (error,) = found
+@pytest.mark.parametrize(("typed", "flag", "mark", "message"), ROWS, ids=[row[0] for row in ROWS])
+def test_invalid_line_gives_one_located_error(typed: str, flag: str, mark: str, message: str) -> None:
+    # WHEN it is parsed
+    result = parse_line(typed)
+    # THEN there is one error, with the right flag and span
+    assert isinstance(result, tuple)
+    (error,) = result
     assert error.flag == flag
     assert (typed[error.start : error.end] if error.start >= 0 else "") == mark
-    # and it says so in one sentence, in the CLI's words where it has some
-    assert error.message.startswith(sentence)
+    # and a one-line message, in the CLI's wording where it has one
+    assert error.message.startswith(message)
     assert "\n" not in error.message
 
 
-@pytest.mark.parametrize(("typed", "flag", "mark", "sentence"), REFUSED, ids=[row[0] for row in REFUSED])
-def test_a_line_that_is_refused_later(typed: str, flag: str, mark: str, sentence: str) -> None:
-    # GIVEN a line that reads well
+@pytest.mark.parametrize(("typed", "flag", "mark", "message"), REFUSED, ids=[row[0] for row in REFUSED])
+def test_line_rejected_at_compile_time(typed: str, flag: str, mark: str, message: str) -> None:
+    # GIVEN a line that parses
     stand_in = StandIn(service=BEFORES[2] if typed.endswith(" global") else BEFORES[0])
-    around = surroundings(FILES, "1.50")
-    request = parse_line(typed, around)
+    env = command_environment(FILES, "1.50")
+    request = parse_line(typed, env)
     # WHEN it is compiled
-    found = asyncio.run(compile_request(request, stand_in, around)) if isinstance(request, Request) else request
-    # THEN it is refused in one sentence, at its place, with what would be right
-    assert isinstance(found, tuple)
-    (error,) = locate_in_line(found, typed)
+    result = asyncio.run(compile_request(request, stand_in, env)) if isinstance(request, Request) else request
+    # THEN it is rejected with one message, its span and a suggestion
+    assert isinstance(result, tuple)
+    (error,) = locate_in_line(result, typed)
     assert error.flag == flag
     assert (typed[error.start : error.end] if error.start >= 0 else "") == mark
-    assert error.message == sentence
+    assert error.message == message
     assert "\n" not in error.message
     assert error.instead or typed.startswith("service create --env-file BAD")
     # and nothing has been changed
@@ -100,25 +99,25 @@ def test_a_line_that_is_refused_later(typed: str, flag: str, mark: str, sentence
     ],
     ids=range(14),
 )
-def test_enormous_and_strange_lines_end_in_a_value(text: str) -> None:
+def test_huge_and_odd_lines_never_raise(text: str) -> None:
     # WHEN a line of any size is read
-    found = parse_line(text)
+    result = parse_line(text)
     # THEN it is a request or errors, and never an exception
-    assert isinstance(found, Request) or all(isinstance(error, FlagError) for error in found)
+    assert isinstance(result, Request) or all(isinstance(error, FlagError) for error in result)
 
 
-def test_words_of_a_shell_are_placed_in_the_line_they_stand_for() -> None:
-    # GIVEN words as a shell hands them over, quotes gone
+def test_error_span_for_argv_refers_to_the_quoted_line() -> None:
+    # GIVEN an argv, with the quotes already removed by the shell
     words = ["docker", "service", "create", "-e", "A=two words", "-p", "x y", "nginx"]
-    # WHEN they are read
-    found = parse_words(words)
-    # THEN the place is that in the quoted line
-    assert isinstance(found, tuple)
+    # WHEN it is parsed
+    result = parse_words(words)
+    # THEN the span refers to the quoted line
+    assert isinstance(result, tuple)
     line = "docker service create -e 'A=two words' -p 'x y' nginx"
-    assert line[found[0].start : found[0].end] == "'x y'"
+    assert line[result[0].start : result[0].end] == "'x y'"
 
 
-def test_too_many_arguments_for_a_command_that_needs_none() -> None:
+def test_too_many_arguments_for_an_optional_argument() -> None:
     # GIVEN a command with one argument that may be left out, as ``docker volume create [VOLUME]``
     verb = replace(verb_named("network", "create"), name="volume create", arguments="[VOLUME]")
     # WHEN it gets none, one and two THEN only two are refused, in the CLI's words

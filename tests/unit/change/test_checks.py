@@ -26,13 +26,15 @@ ROUTES = (
 )
 
 
-def _found(line: str, snapshot: Snapshot | None = None, api: str = "1.51", **more: Any) -> list[tuple[str, str, str]]:
-    """(severity, flag, sentence) of each finding."""
+def _findings(
+    line: str, snapshot: Snapshot | None = None, api: str = "1.51", **more: Any
+) -> list[tuple[str, str, str]]:
+    """Returns (severity, flag, message) for each finding."""
     request = parse_line(f"docker {line}")
     assert isinstance(request, Request), request
-    around = CommandEnvironment(environ={}, api_version=api)
-    found = check(request, snapshot or world(), env=around, **more)
-    return [(finding.severity.name, finding.flag, finding.message) for finding in found]
+    env = CommandEnvironment(environ={}, api_version=api)
+    findings = check(request, snapshot or world(), env=env, **more)
+    return [(finding.severity.name, finding.flag, finding.message) for finding in findings]
 
 
 @pytest.mark.parametrize(
@@ -50,7 +52,7 @@ def _found(line: str, snapshot: Snapshot | None = None, api: str = "1.51", **mor
         ("service create --network blog nginx", "network", "The network blog cannot be used with services"),
         ("service create --network nosuch nginx", "network", "network nosuch not found"),
         ("service create --network ingress nginx", "network", "cannot be explicitly attached to the ingress"),
-        ("service create --network broken nginx", "network", "never got a subnet"),
+        ("service create --network broken nginx", "network", "was never allocated a subnet"),
         ("service create --mount type=bind,source=data,target=/d nginx", "mount", "data is not an absolute path"),
         ("service create --mount type=bind,source=/d,target=d nginx", "mount", "must be an absolute path: d"),
         ("service create --mount target=/d --mount target=/d nginx", "mount", "duplicate mount point: /d"),
@@ -95,7 +97,7 @@ def _found(line: str, snapshot: Snapshot | None = None, api: str = "1.51", **mor
         ("network create --subnet 172.18.4.0/24 n", "subnet", "Pool overlaps with other one"),
         ("network create --subnet 10.20.0.1/24 n", "subnet", "it should be 10.20.0.0/24"),
         ("network create --subnet nowhere n", "subnet", "it is not in CIDR form"),
-        ("network create --subnet 10.20.0.0/24 --gateway here n", "gateway", "here is not an address"),
+        ("network create --subnet 10.20.0.0/24 --gateway here n", "gateway", "here is not an IP address"),
         ("network create -d nosuch n", "driver", 'plugin "nosuch" not found'),
         ("network create -d host n", "driver", "only one instance"),
         ("network create -d overlay --ingress --attachable n", "attachable", "cannot be attachable"),
@@ -119,7 +121,7 @@ def _found(line: str, snapshot: Snapshot | None = None, api: str = "1.51", **mor
         ("network connect --ip 10.9.9.9 lonely box", "ip", "10.9.9.9 is not in 10.0.2.0/24"),
         ("network connect --ip 172.18.0.2 blog old", "ip", "Address already in use"),
         ("network connect --ip fe80::1 lonely box", "ip", "fe80::1 is an IPv6 address"),
-        ("network connect --ip here lonely box", "ip", "here is not an address"),
+        ("network connect --ip here lonely box", "ip", "here is not an IP address"),
         ("network disconnect lonely box", "CONTAINER", "box is not connected to network lonely"),
         ("network rm app", "NETWORK", "app is in use by 2 services: db and web"),
         ("network rm blog", "NETWORK", "blog has active endpoints: box"),
@@ -134,7 +136,7 @@ def _found(line: str, snapshot: Snapshot | None = None, api: str = "1.51", **mor
             "invalid default-addr-pool-mask-length 8",
         ),
         ("swarm join --token SWMTKN-1-x mgr:2377", "token", "invalid join token"),
-        ("swarm join mgr:2377", "token", "A join token is needed"),
+        ("swarm join mgr:2377", "token", "A join token is required"),
         ("swarm leave", "force", "participating as a manager"),
         ("swarm update --dispatcher-heartbeat=-1s", "dispatcher-heartbeat", "cannot be a negative duration"),
         ("node update --availability off w1", "availability", 'invalid availability: "off"'),
@@ -146,11 +148,11 @@ def _found(line: str, snapshot: Snapshot | None = None, api: str = "1.51", **mor
     ],
     ids=lambda value: value if isinstance(value, str) and value.startswith(("service", "net", "swarm", "node")) else "",
 )
-def test_what_cannot_work_is_said_at_its_field(line: str, flag: str, words: str) -> None:
+def test_invalid_request_is_an_error_on_its_flag(line: str, flag: str, words: str) -> None:
     # WHEN a request is checked against the swarm
-    found = _found(line)
-    # THEN an error stands at the right field
-    assert any(severity == "ERROR" and at == flag and words in text for severity, at, text in found), found
+    findings = _findings(line)
+    # THEN there is an error on the right flag
+    assert any(severity == "ERROR" and at == flag and words in text for severity, at, text in findings), findings
 
 
 @pytest.mark.parametrize(
@@ -164,10 +166,10 @@ def test_what_cannot_work_is_said_at_its_field(line: str, flag: str, words: str)
         f"secret create {'a.b_c-' * 10}d x",
     ],
 )
-def test_what_the_engine_takes_is_no_error(line: str) -> None:
-    # GIVEN names of networks of one node, and mounts that each task writes for itself, as engines took them
+def test_request_the_engine_accepts_has_no_errors(line: str) -> None:
+    # GIVEN local network names and templated mounts that real engines accepted
     # WHEN they are checked THEN nothing is an error
-    assert [one for one in _found(line) if one[0] == "ERROR"] == []
+    assert [finding for finding in _findings(line) if finding[0] == "ERROR"] == []
 
 
 @pytest.mark.parametrize(
@@ -180,21 +182,21 @@ def test_what_the_engine_takes_is_no_error(line: str) -> None:
         ("service create -p published=9100,target=1,mode=host --mode global nginx", "publish", "by agent in host mode"),
         ("service create --log-opt a=b nginx", "log-opt", "has no effect without --log-driver"),
         ("service create --sysctl kernel.hostname=x nginx", "sysctl", "is not namespaced"),
-        ("service create --replicas 99999 nginx", "replicas", "more than a swarm usually bears"),
+        ("service create --replicas 99999 nginx", "replicas", "more than a swarm can usually handle"),
         ("network create --subnet 10.77.4.0/24 n", "subnet", "the route of eth0 on w1"),
         ("network create -d macvlan n", "opt", "Without a parent interface"),
         ("network create -d overlay --subnet 10.99.0.0/30 n", "subnet", "has room for only 1 address"),
-        ("network create --subnet 10.0.1.0/24 n", "subnet", "containers on both could not reach one of them"),
+        ("network create --subnet 10.0.1.0/24 n", "subnet", "attached to both networks could reach only one"),
         ("network connect blog old", "CONTAINER", "old is exited"),
         ("swarm init --force-new-cluster", "default-addr-pool", "The default pool 10.0.0.0/8 contains 10.77.0.0/16"),
     ],
 )
-def test_what_may_not_be_meant_is_a_warning(line: str, flag: str, words: str) -> None:
+def test_suspicious_request_is_a_warning(line: str, flag: str, words: str) -> None:
     # WHEN a request is checked, with the routes of two nodes known
-    found = _found(line, routes=ROUTES)
-    # THEN it is warned of, and can be done
-    assert any(severity == "WARNING" and at == flag and words in text for severity, at, text in found), found
-    assert all(severity != "ERROR" for severity, _, _ in found)
+    findings = _findings(line, routes=ROUTES)
+    # THEN there is a warning but no error
+    assert any(severity == "WARNING" and at == flag and words in text for severity, at, text in findings), findings
+    assert all(severity != "ERROR" for severity, _, _ in findings)
 
 
 @pytest.mark.parametrize(
@@ -213,9 +215,8 @@ def test_what_may_not_be_meant_is_a_warning(line: str, flag: str, words: str) ->
         "service scale web=5 db=2",
     ],
 )
-def test_what_is_right_gives_no_error_and_no_warning(line: str) -> None:
-    # THEN a good request is left alone
-    assert [f for f in _found(line) if f[0] != "NOTE"] == []
+def test_valid_request_has_no_errors_or_warnings(line: str) -> None:
+    assert [f for f in _findings(line) if f[0] != "NOTE"] == []
 
 
 @pytest.mark.parametrize(
@@ -236,32 +237,32 @@ def test_what_is_right_gives_no_error_and_no_warning(line: str) -> None:
         ),
     ],
 )
-def test_what_an_older_engine_would_drop_in_silence_is_refused(line: str, flag: str, since: str, api: str) -> None:
-    # WHEN the engine speaks an older API only
-    found = _found(line, api=api)
-    # THEN it says so in the CLI's words
+def test_flags_an_old_engine_would_ignore_are_errors(line: str, flag: str, since: str, api: str) -> None:
+    # WHEN the engine only supports an older API
+    findings = _findings(line, api=api)
+    # THEN the error uses the CLI's wording
     assert any(
         severity == "ERROR" and at == flag and f"requires API version {since}, but the Docker daemon" in text
-        for severity, at, text in found
-    ), found
-    # and a new engine takes it
-    assert not any("requires API version" in text for _, _, text in _found(line))
+        for severity, at, text in findings
+    ), findings
+    # and a new engine accepts the flag
+    assert not any("requires API version" in text for _, _, text in _findings(line))
 
 
-def test_an_exhausted_pool_is_found_before_tasks_stay_new_for_ever() -> None:
+def test_exhausted_swarm_address_pool_is_an_error() -> None:
     # GIVEN a swarm whose pool has room for two networks, both taken
     snapshot = world()
     assert snapshot.swarm is not None
     small = msgspec.structs.replace(snapshot.swarm, default_pools=("10.0.0.0/23",))
     # WHEN another overlay is created without a subnet
-    found = _found("network create -d overlay n", replace(snapshot, swarm=small))
+    findings = _findings("network create -d overlay n", replace(snapshot, swarm=small))
     # THEN it is an error; with a subnet it is none
-    assert found[0][0] == "ERROR"
-    assert "address pools are used up" in found[0][2]
-    assert _found("network create -d overlay --subnet 10.50.0.0/24 n", replace(snapshot, swarm=small)) == []
+    assert findings[0][0] == "ERROR"
+    assert "address pools are exhausted" in findings[0][2]
+    assert _findings("network create -d overlay --subnet 10.50.0.0/24 n", replace(snapshot, swarm=small)) == []
 
 
-def test_bridge_pools_end_too() -> None:
+def test_exhausted_bridge_address_pools_are_an_error() -> None:
     # GIVEN a node that has a network in each of the engine's own pools
     bridges = [
         network(f"n-b{i}", f"172.{i}.0.0/16", driver="bridge", scope="local", node_id="mgr") for i in range(17, 32)
@@ -272,7 +273,7 @@ def test_bridge_pools_end_too() -> None:
     ]
     snapshot = world(networks=by_id(*bridges, *small))
     # THEN the next one finds no addresses
-    assert ("ERROR", "subnet", "all predefined address pools have been fully subnetted") in _found(
+    assert ("ERROR", "subnet", "all predefined address pools have been fully subnetted") in _findings(
         "network create n", snapshot
     )
 
@@ -285,20 +286,20 @@ def test_an_overlay_needs_a_manager() -> None:
             id="e", network_plugins=("bridge", "overlay"), swarm=SwarmMembership(node_id="w1", state="active")
         )
     )
-    # THEN each says what is missing
-    assert any("is not a swarm manager" in text for _, _, text in _found("network create -d overlay n", plain))
-    assert any("from a worker node" in text for _, _, text in _found("network create -d overlay n", worker))
+    # THEN each gets its own error
+    assert any("is not a swarm manager" in text for _, _, text in _findings("network create -d overlay n", plain))
+    assert any("from a worker node" in text for _, _, text in _findings("network create -d overlay n", worker))
 
 
-def test_live_restore_forbids_a_swarm() -> None:
+def test_live_restore_prevents_swarm_init_and_join() -> None:
     # GIVEN an engine with live-restore
     snapshot = world(engine=EngineInfo(id="e", live_restore=True))
     # THEN neither init nor join can work
     for line in ("swarm init", "swarm join --token x a:2377"):
-        assert any("live-restore" in text for severity, _, text in _found(line, snapshot) if severity == "ERROR")
+        assert any("live-restore" in text for severity, _, text in _findings(line, snapshot) if severity == "ERROR")
 
 
-def test_an_update_is_not_blamed_for_what_was_wrong_before() -> None:
+def test_update_ignores_existing_problems() -> None:
     # GIVEN a service on a network that never got a subnet
     before: dict[str, Any] = {
         "Name": "web",
@@ -314,39 +315,39 @@ def test_an_update_is_not_blamed_for_what_was_wrong_before() -> None:
             "Ports": [{"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 9100, "PublishMode": "ingress"}]
         },
     }
-    # WHEN a label is added, THEN nothing is said
-    assert _found("service update --label-add a=b web", before=before, after=labelled) == []
-    # WHEN a port is added that somebody has, THEN it is blamed on the flag of update
-    (only,) = _found("service update --publish-add 9100:80 web", before=before, after=ported)
+    # WHEN a label is added THEN there are no findings
+    assert _findings("service update --label-add a=b web", before=before, after=labelled) == []
+    # WHEN a port in use is added THEN the error is on the update flag
+    (only,) = _findings("service update --publish-add 9100:80 web", before=before, after=ported)
     assert only[:2] == ("ERROR", "publish-add")
 
 
-def test_nothing_is_made_up_about_what_was_not_listed() -> None:
-    # GIVEN a snapshot that knows nothing yet
+def test_unlisted_objects_are_not_reported_missing() -> None:
+    # GIVEN an empty snapshot
     empty = Snapshot(listed=MappingProxyType({}))
-    # THEN names are not said to be missing
+    # THEN no name is reported as missing
     for line in ("service scale web=2", "network connect a b", "node update --availability drain x", "network rm a"):
-        assert _found(line, empty) == []
+        assert _findings(line, empty) == []
 
 
-def test_free_subnets_skip_what_is_taken_however_wide_the_pool() -> None:
+def test_free_subnets_skip_used_ranges_in_large_pools() -> None:
     # GIVEN a pool of millions of networks, with some taken
     used = subnets.used_subnets(world(), ROUTES)
-    # WHEN the next free ones are asked for
+    # WHEN the next free subnets are requested
     free = subnets.free_subnets(used, (("10.0.0.0/8", 24),), 3)
-    # THEN they come at once, and overlap nothing
+    # THEN they overlap nothing
     assert free == ("10.0.3.0/24", "10.0.4.0/24", "10.0.5.0/24")
     assert subnets.free_subnets(used, (("10.76.255.0/24", 24), ("10.77.0.0/16", 24)), 3) == ("10.76.255.0/24",)
     assert subnets.free_subnets(used, (("172.16.0.0/12", 16),), 2) == ("172.16.0.0/16", "172.19.0.0/16")
 
 
-def test_findings_come_worst_first() -> None:
-    # WHEN there is something of each kind
+def test_findings_are_sorted_by_severity() -> None:
+    # WHEN there are findings of each severity
     request = parse_line("docker service create --cap-add BOGUS --log-opt a=b --mount source=vol,target=/v nginx")
     assert isinstance(request, Request)
-    found = check(request, world(), env=CommandEnvironment(environ={}))
-    # THEN errors stand before warnings, and these before notes
-    order = [finding.severity for finding in found]
+    findings = check(request, world(), env=CommandEnvironment(environ={}))
+    # THEN errors come before warnings, and warnings before notes
+    order = [finding.severity for finding in findings]
     assert order == sorted(order, reverse=True)
     assert set(order) == {Severity.ERROR, Severity.WARNING, Severity.NOTE}
     assert Kind.TASK in world().listed

@@ -1,4 +1,4 @@
-"""Every flag of the docker CLI 29 is accepted, and the new ones do what they say."""
+"""Every flag of docker CLI 29 is accepted, and the new flags work."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.lab.engines import cli_29
 from tests.unit.change.lines import VERBS
 from tests.unit.change.planned import request_of
 from tests.unit.change.scripted import NoWait, Scripted, compiled_line
-from tests.unit.change.support import DATA, StandIn, compiled, surroundings
+from tests.unit.change.support import DATA, StandIn, command_environment, compiled
 from tests.unit.change.world import world
 from tests.unit.engine.test_engine_29 import recorded
 
@@ -46,7 +46,7 @@ def test_every_flag_in_the_help_is_accepted(verb: AnyVerb) -> None:
     assert set(HELP[verb.name]) <= ours
 
 
-def test_the_recorded_help_is_that_of_the_cli(tmp_path: Path) -> None:
+def test_recorded_help_matches_the_cli(tmp_path: Path) -> None:
     cli = cli_29()
     if cli is None:
         pytest.skip("the docker CLI 29 has not been fetched (tests/lab/packages.sh)")
@@ -61,7 +61,7 @@ def test_the_recorded_help_is_that_of_the_cli(tmp_path: Path) -> None:
         ("pull --disable-content-trust web", "pull web"),
     ],
 )
-def test_ignored_flags_leave_the_command(line: str, same: str) -> None:
+def test_ignored_flags_are_dropped_from_the_command(line: str, same: str) -> None:
     assert render(request_of(line)) == render(request_of(same))
 
 
@@ -97,16 +97,16 @@ async def test_an_update_sets_swap_and_keeps_it_otherwise() -> None:
         ("run --cpu-count 2 nginx", "1.55", "running on windows"),
     ],
 )
-async def test_what_the_engine_would_refuse_or_drop_is_reported(line: str, api: str, message: str) -> None:
+async def test_flags_the_engine_rejects_or_drops_are_reported(line: str, api: str, message: str) -> None:
     engine = world().engine
     assert engine is not None
     snapshot = world(engine=msgspec.structs.replace(engine, os_type="linux"))
-    result = await plan(request_of(line), snapshot, StandIn(api_version=api), env=surroundings({}, api))
+    result = await plan(request_of(line), snapshot, StandIn(api_version=api), env=command_environment({}, api))
     assert isinstance(result, Plan)
     assert any(message in finding.message for finding in result.findings)
 
 
-async def test_an_old_engine_gets_further_networks_before_the_start() -> None:
+async def test_old_engine_connects_extra_networks_before_start() -> None:
     engine = Scripted({"Id": "c0ffee"}, None, None, None, api_version="1.43")
     change = await compiled_line("run --network b --network name=a,alias=www --network c web", engine)
     assert (await send(change, engine, clock=NoWait())).state is OutcomeState.DONE
@@ -122,18 +122,18 @@ async def test_a_container_that_lacks_a_network_is_not_started(verb: str) -> Non
     engine.reads["/containers/c0ffee/json"] = {"Name": "/half"}
     outcome = await send(await compiled_line(f"{verb} --network b --network a web", engine), engine, clock=NoWait())
     assert (outcome.state, len(engine.sent)) == (OutcomeState.REFUSED, 2)
-    assert "The container half was created and stays" in outcome.message
+    assert "The container half was created and still exists" in outcome.message
 
 
 async def test_the_id_file_is_written_even_if_the_start_fails(tmp_path: Path) -> None:
     engine = Scripted({"Id": "c0ffee"}, ApiError("port is already allocated", status=500))
-    change = await compiled_line("run --cidfile id web", engine, replace(surroundings({}), folder=str(tmp_path)))
+    change = await compiled_line("run --cidfile id web", engine, replace(command_environment({}), folder=str(tmp_path)))
     assert not (tmp_path / "id").exists()
     await send(change, engine, clock=NoWait())
     assert (tmp_path / "id").read_text() == "c0ffee"
 
 
-async def test_an_id_file_that_appeared_after_the_plan_stays(tmp_path: Path) -> None:
+async def test_cidfile_created_after_planning_is_not_overwritten(tmp_path: Path) -> None:
     engine = Scripted({"Id": "c0ffee"}, None)
     change = await compiled_line(f"run --cidfile {tmp_path}/id web", engine)
     (tmp_path / "id").write_text("other")
@@ -145,6 +145,8 @@ async def test_an_id_file_that_appeared_after_the_plan_stays(tmp_path: Path) -> 
 @pytest.mark.parametrize(("name", "message"), [("link", "container ID file found"), ("no/id", "cannot write to")])
 def test_an_id_file_that_cannot_be_created_is_refused(tmp_path: Path, name: str, message: str) -> None:
     (tmp_path / "link").symlink_to("nowhere")
-    result = compiled(["docker", "create", "--cidfile", str(tmp_path / name), "web"], StandIn(), surroundings({}))
+    result = compiled(
+        ["docker", "create", "--cidfile", str(tmp_path / name), "web"], StandIn(), command_environment({})
+    )
     assert not isinstance(result, Compiled)
     assert message in result[0].message

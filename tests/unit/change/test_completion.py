@@ -16,13 +16,13 @@ from backends.model import Stack
 from tests.unit.change.support import DATA, recordings
 from tests.unit.change.world import by_id, node, world
 
-KNOWN = CompletionContext(world(), {"HOME": "/root"}, (("10.1.0.5", "eth0"),), api_version="1.51")
+CONTEXT = CompletionContext(world(), {"HOME": "/root"}, (("10.1.0.5", "eth0"),), api_version="1.51")
 
 
 def _complete(line: str) -> Completion:
     """With the cursor at ``|``, or at the end."""
     cursor = line.index("|") if "|" in line else len(line)
-    return complete(line.replace("|", "", 1), cursor, KNOWN)
+    return complete(line.replace("|", "", 1), cursor, CONTEXT)
 
 
 @pytest.mark.parametrize(
@@ -77,34 +77,32 @@ def _complete(line: str) -> Completion:
         ("images ", "", ""),
     ],
 )
-def test_what_may_be_meant_comes_first(line: str, replaced: str, first: str) -> None:
-    found = _complete(line)
+def test_best_candidate_comes_first(line: str, replaced: str, first: str) -> None:
+    completion = _complete(line)
     text, cursor = line.replace("|", "", 1), line.index("|") if "|" in line else len(line)
-    assert found.end == cursor
-    assert text[found.start : found.end] == replaced
-    assert (found.candidates[0].text if found.candidates else "") == first
+    assert completion.end == cursor
+    assert text[completion.start : completion.end] == replaced
+    assert (completion.candidates[0].text if completion.candidates else "") == first
 
 
-def test_each_candidate_says_what_it_is() -> None:
-    # THEN details tell candidates apart
+def test_candidates_have_descriptions() -> None:
     details = {c.text: c.detail for c in _complete("service create --constraint ").candidates}
     assert details["node.role==worker"] == "matches 2 of 3"
     assert _complete("service scale web").candidates == (Candidate("web=", "now 2", more=True),)
-    assert _complete("network create -d ").candidates[0].detail.startswith("containers of one node")
+    assert _complete("network create -d ").candidates[0].detail.startswith("connects containers on one node")
 
 
-def test_a_new_file_is_not_put_onto_a_stack_that_nobody_named() -> None:
-    known = CompletionContext(replace(world(), stacks={"shop": Stack(name="shop")}))
+def test_deploy_suggests_stacks_only_after_a_prefix() -> None:
+    context = CompletionContext(replace(world(), stacks={"shop": Stack(name="shop")}))
 
     def offered(line: str) -> list[str]:
-        return [one.text for one in complete(line, len(line), known).candidates]
+        return [candidate.text for candidate in complete(line, len(line), context).candidates]
 
-    # THEN a stack is offered to a deploy only once letters of it are typed
     assert offered("stack deploy -c x.yaml ") == []
     assert offered("stack deploy -c x.yaml s") == offered("stack rm ") == ["shop"]
 
 
-def test_what_was_given_once_is_not_offered_again() -> None:
+def test_only_repeatable_flags_are_offered_again() -> None:
     # GIVEN a line with a flag that counts once, and one that may be repeated
     names = {c.text for c in _complete("service create --name x -p 80 --").candidates}
     # THEN only the second is offered again
@@ -112,76 +110,73 @@ def test_what_was_given_once_is_not_offered_again() -> None:
     assert "--publish" in names
 
 
-def test_what_the_engine_does_not_have_is_not_offered() -> None:
+def test_flags_unsupported_by_the_engine_are_not_offered() -> None:
     # GIVEN an old engine
-    found = complete("service create --", 17, CompletionContext(world(), api_version="1.40"))
+    completions = complete("service create --", 17, CompletionContext(world(), api_version="1.40"))
     # THEN flags of newer ones are missing
-    names = {c.text for c in found.candidates}
+    names = {c.text for c in completions.candidates}
     assert "--cap-add" not in names
     assert "--network" in names
 
 
-def test_only_what_can_be_meant_is_offered() -> None:
+def test_only_applicable_objects_are_offered() -> None:
     # THEN services are offered networks of the swarm and the host's
     for line in ("service create --network ", "service create --network name=", "service update --network-add | web"):
         names = {c.text.removeprefix("name=") for c in _complete(line).candidates}
         assert "app" in names
         assert "host" in names
         assert not names & {"bridge", "blog"}, line
-    # and workers are promoted, managers demoted, and what each engine has of its own is not removed
+    # and only workers are promoted, only managers demoted, and predefined networks never removed
     assert {c.text for c in _complete("node promote ").candidates} == {"w1", "w2"}
     assert {c.text for c in _complete("node demote ").candidates} == {"mgr"}
     assert not {c.text for c in _complete("network rm ").candidates} & {"bridge", "host", "none"}
-    # and a container leaves a network that it is on
+    # and only connected containers are disconnected
     assert [c.text for c in _complete("network disconnect blog ").candidates] == ["box"]
     assert _complete("network disconnect app ").candidates == ()
 
 
-def test_words_that_never_change_are_offered_again_and_again() -> None:
-    # WHEN the same is asked twice
+def test_static_candidates_are_repeatable() -> None:
     for line in ("service create --stop-signal ", "service create --cap-add "):
-        # THEN the answer is the same
         assert _complete(line).candidates == _complete(line).candidates
         assert len(_complete(line).candidates) > 20
 
 
 def test_paths_are_left_to_the_caller() -> None:
-    # THEN it is told what is there and that it is a path; nothing is read here
-    found = _complete("service create --mount type=bind,source=/sr")
-    assert (found.source, found.typed, found.candidates) == (Source.FILE, "/sr", ())
+    # THEN the completion has the typed prefix and marks it as a path; no directory is read
+    completion = _complete("service create --mount type=bind,source=/sr")
+    assert (completion.source, completion.typed, completion.candidates) == (Source.FILE, "/sr", ())
     assert _complete("service create --env-file /").candidates == ()
-    found = _complete("secret create x ./a")
-    assert (found.source, found.typed) == (Source.FILE, "./a")
+    completion = _complete("secret create x ./a")
+    assert (completion.source, completion.typed) == (Source.FILE, "./a")
 
 
-def test_names_are_quoted_as_the_line_needs_it() -> None:
-    # GIVEN a node whose name a shell would take apart
+def test_names_are_shell_quoted() -> None:
+    # GIVEN nodes whose names need quoting
     snapshot = world(nodes=by_id(node("n 1", manager=True), node("n'2")))
-    found = complete("node rm n", 9, CompletionContext(snapshot))
-    # THEN the line that is made of it means that node
-    for candidate, name in zip(found.candidates, ("n 1", "n'2"), strict=True):
+    completions = complete("node rm n", 9, CompletionContext(snapshot))
+    # THEN the completed line parses to that name
+    for candidate, name in zip(completions.candidates, ("n 1", "n'2"), strict=True):
         request = parse_line(f"node rm {candidate.text}")
         assert isinstance(request, Request)
         assert request.arguments == (name,)
 
 
-def test_nothing_is_made_up_where_nothing_is_known() -> None:
-    # THEN an empty snapshot has no candidates of what a cluster has, and no source fails
+def test_empty_snapshot_has_no_cluster_candidates() -> None:
     for source in Source:
-        found = candidates(source, CompletionContext())
-        assert not found or source in (Source.CAPABILITY, Source.SIGNAL, Source.SUBNET, Source.NETWORK_DRIVER)
+        offered = candidates(source, CompletionContext())
+        assert not offered or source in (Source.CAPABILITY, Source.SIGNAL, Source.SUBNET, Source.NETWORK_DRIVER)
 
 
-def test_every_beginning_of_every_line_can_be_completed() -> None:
+def test_every_prefix_of_every_line_completes_quickly() -> None:
     # GIVEN broken lines and lines as people write them
     lines = [line.partition(" => ")[0] for line in (DATA / "broken-lines.txt").read_text().splitlines()]
     lines += [" ".join(row["argv"]) for row in recordings("cli-requests")[1::4]]
-    begun = time.process_time()
+    started = time.process_time()
     count = 0
     for line in lines:
         for cursor in range(0, len(line) + 1, 3):
-            found = complete(line, cursor, KNOWN)
+            completions = complete(line, cursor, CONTEXT)
             count += 1
-            # THEN what is replaced lies before the cursor, and nobody waits for it
-            assert 0 <= found.start <= found.end == cursor
-    assert (time.process_time() - begun) / count < 0.01
+            # THEN the replaced span ends at the cursor
+            assert 0 <= completions.start <= completions.end == cursor
+    assert (time.process_time() - started) / count < 0.01

@@ -1,4 +1,4 @@
-"""``docker run``: planned on its node, sent in two steps, and told where the second one fails."""
+"""``docker run``: planned on its node and sent in two steps, with a report if the start fails."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from backends.change.spec import nested
 from backends.errors import ApiError, NotFound
 from tests.unit.change.planned import planned, request_of, undo_line
 from tests.unit.change.scripted import NoWait, Scripted, compiled_line
-from tests.unit.change.support import surroundings
+from tests.unit.change.support import command_environment
 from tests.unit.change.world import world
 
 
@@ -23,7 +23,7 @@ async def test_the_new_container_is_started_by_its_id() -> None:
     engine = Scripted(None, {"Id": "c0ffee", "Warnings": []}, None, images=False)
     # WHEN a container is run
     outcome = await send(await compiled_line("run --name pma -p 8081:80 pma:5", engine), engine, clock=NoWait())
-    # THEN the image is pulled, and the container made and started
+    # THEN the image is pulled, and the container created and started
     assert outcome.state is OutcomeState.DONE
     assert [path for _, path, _ in engine.sent] == [
         "/images/create?fromImage=docker.io%2Flibrary%2Fpma&tag=5",
@@ -32,21 +32,21 @@ async def test_the_new_container_is_started_by_its_id() -> None:
     ]
 
 
-async def test_a_container_that_does_not_start_stays_and_is_named() -> None:
+async def test_failed_start_reports_the_leftover_container() -> None:
     # GIVEN an engine that cannot start it, and gave it a name
     refused = ApiError("Port is already allocated.", status=500, original="Bind failed: port is already allocated")
     engine = Scripted({"Id": "c0ffee"}, refused)
     engine.reads["/containers/c0ffee/json"] = {"Id": "c0ffee", "Name": "/happy_payne"}
     # WHEN it is run with a command of several words
     outcome = await send(await compiled_line("run -p 80:80 web sh -c true", engine), engine, clock=NoWait())
-    # THEN the outcome has the reason at its flag, and what is left
+    # THEN the outcome has the reason on its flag and names the leftover container
     assert outcome.state is OutcomeState.REFUSED
     assert outcome.finding is not None
     assert outcome.finding.flag == "publish"
-    assert "The container happy_payne was created and stays" in outcome.message
+    assert "The container happy_payne was created and still exists" in outcome.message
 
 
-async def test_nothing_is_started_where_nothing_was_made() -> None:
+async def test_failed_create_sends_no_start() -> None:
     # WHEN the container cannot be created
     engine = Scripted(NotFound("No such image: web", status=404))
     outcome = await send(await compiled_line("run web sh -c true", engine), engine, clock=NoWait())
@@ -55,14 +55,14 @@ async def test_nothing_is_started_where_nothing_was_made() -> None:
     assert len(engine.sent) == 1
 
 
-def test_it_only_adds_and_can_be_taken_back() -> None:
-    # WHEN a terminal is asked for, as in most examples
-    found = planned("run -it --name tools busybox")
-    # THEN nothing is to be confirmed, and the plan tells how to get into it
-    assert found.verdict is ConfirmationLevel.DO
-    assert "x on its row opens a shell in it" in found.message
-    assert undo_line(found) == "docker rm --force --volumes tools"
-    assert found.command == "docker run --detach --name tools --interactive --tty busybox"
+def test_run_needs_no_confirmation_and_has_an_undo() -> None:
+    # WHEN a TTY is requested, as in most examples
+    change_plan = planned("run -it --name tools busybox")
+    # THEN no confirmation is needed, and the plan explains how to open a shell
+    assert change_plan.verdict is ConfirmationLevel.DO
+    assert "press x on its row for a shell" in change_plan.message
+    assert undo_line(change_plan) == "docker rm --force --volumes tools"
+    assert change_plan.command == "docker run --detach --name tools --interactive --tty busybox"
 
 
 @pytest.mark.parametrize(
@@ -74,14 +74,14 @@ def test_it_only_adds_and_can_be_taken_back() -> None:
         ("-p 8080:80", "publish"),
     ],
 )
-def test_what_the_node_would_refuse_is_said_before(flags: str, flag: str) -> None:
-    # WHEN a name, a network, a policy or a port cannot be
-    found = planned(f"run {flags} busybox", world())
+def test_invalid_run_flags_are_errors_in_the_plan(flags: str, flag: str) -> None:
+    # WHEN the name, network, restart policy or port is invalid
+    change_plan = planned(f"run {flags} busybox", world())
     # THEN that is an error at its flag
-    assert [error.flag for error in found.errors] == [flag]
+    assert [error.flag for error in change_plan.errors] == [flag]
 
 
-def test_older_names_of_flags_are_read() -> None:
+def test_legacy_flag_names_are_accepted() -> None:
     # GIVEN a line as in old examples
     line = "docker run -d --net host --dns-opt rotate busybox"
     # THEN it is the same request as the one with the present names
@@ -89,10 +89,10 @@ def test_older_names_of_flags_are_read() -> None:
     assert render(request_of("run --net host busybox")) == "docker run --detach --network host busybox"
 
 
-async def test_new_containers_get_the_proxies_of_dockers_configuration() -> None:
+async def test_new_containers_get_proxies_from_the_docker_config() -> None:
     # GIVEN proxies in docker's configuration
-    around = replace(surroundings({}), proxies=lambda: {"HTTP_PROXY": "http://p:3128"})
-    # WHEN one of them is given in another way
-    found = await compiled_line("run -e http_proxy=none web", Scripted(), around)
+    env = replace(command_environment({}), proxies=lambda: {"HTTP_PROXY": "http://p:3128"})
+    # WHEN the same variable is given in lower case
+    result = await compiled_line("run -e http_proxy=none web", Scripted(), env)
     # THEN the container has both, as the docker CLI does it
-    assert nested(found.writes[0].body, "Env") == ["http_proxy=none", "HTTP_PROXY=http://p:3128"]
+    assert nested(result.writes[0].body, "Env") == ["http_proxy=none", "HTTP_PROXY=http://p:3128"]

@@ -1,4 +1,4 @@
-"""Registry credentials reach the engine as the docker CLI sends them, and only where they are asked for."""
+"""Registry credentials are sent as the docker CLI sends them, and only when requested."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def _auth(user: str, password: str) -> dict[str, str]:
     return {"auth": base64.b64encode(f"{user}:{password}".encode()).decode()}
 
 
-def _opened(header: str) -> dict[str, Any]:
+def _decode(header: str) -> dict[str, Any]:
     return dict(json.loads(base64.urlsafe_b64decode(header)))
 
 
@@ -45,25 +45,23 @@ def _config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 def test_each_registry_has_its_credentials(image: str, user: str, server: str) -> None:
-    found = _opened(registry_auth(image))
-    assert (found["username"], found["serveraddress"]) == (user, server)
+    auth = _decode(registry_auth(image))
+    assert (auth["username"], auth["serveraddress"]) == (user, server)
 
 
 @pytest.mark.usefixtures("_config")
-def test_an_unknown_registry_is_asked_as_nobody() -> None:
+def test_unknown_registry_gets_anonymous_auth() -> None:
     assert registry_auth("ghcr.io/x/y") == ANONYMOUS
 
 
-def test_a_spoilt_configuration_is_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    # GIVEN a configuration that cannot be read
+def test_corrupt_config_gives_anonymous_auth(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "config.json").write_text("{not json")
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
-    # THEN nobody is who we are
     assert registry_auth("nginx") == ANONYMOUS
 
 
-def _kept(folder: Path, monkeypatch: pytest.MonkeyPatch, config: object, helper: str = "") -> None:
-    """A configuration, and the credential helper ``kept`` as a shell script."""
+def _configure(folder: Path, monkeypatch: pytest.MonkeyPatch, config: object, helper: str = "") -> None:
+    """Writes a docker config, and the credential helper ``kept`` as a shell script."""
     (folder / "config.json").write_text(json.dumps(config))
     monkeypatch.setenv("DOCKER_CONFIG", str(folder))
     if helper:
@@ -86,25 +84,25 @@ def _kept(folder: Path, monkeypatch: pytest.MonkeyPatch, config: object, helper:
         ("echo credentials not found in native keychain; exit 1", None),
     ],
 )
-def test_a_credential_helper(
+def test_credentials_come_from_a_credential_helper(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, config: object, helper: str, sent: str | None
 ) -> None:
-    _kept(tmp_path, monkeypatch, config, helper)
+    _configure(tmp_path, monkeypatch, config, helper)
     header = registry_auth("reg.example/web")
     if sent is None:
         assert header == ANONYMOUS
     else:
-        found = _opened(header)
-        assert (found.get("password") or found["identitytoken"], found["serveraddress"]) == (sent, "reg.example")
+        auth = _decode(header)
+        assert (auth.get("password") or auth["identitytoken"], auth["serveraddress"]) == (sent, "reg.example")
 
 
 @pytest.mark.parametrize(
-    ("config", "helper", "said"),
+    ("config", "helper", "original"),
     [
         (
             {"credsStore": "gone"},
             "",
-            "docker-credential-gone, which keeps the credentials for reg.example, is not installed",
+            "docker-credential-gone, which stores the credentials for reg.example, is not installed",
         ),
         ({"credsStore": "kept"}, "echo pass is locked >&2; exit 1", "failed: pass is locked"),
         ({"credsStore": "kept"}, "echo hm", "returned something other than credentials"),
@@ -112,32 +110,34 @@ def test_a_credential_helper(
         ({"auths": {"https://reg.example/v1/": 5}}, "", "The credentials for https://reg.example/v1/ in"),
     ],
 )
-async def test_credentials_that_cannot_be_read_are_not_sent_as_none(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, config: object, helper: str, said: str
+async def test_unreadable_credentials_are_an_error(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, config: object, helper: str, original: str
 ) -> None:
-    _kept(tmp_path, monkeypatch, config, helper)
+    _configure(tmp_path, monkeypatch, config, helper)
     request = parse_line("service create --with-registry-auth reg.example/web")
     assert isinstance(request, Request)
     refused = await compile_request(request, StandIn(), CommandEnvironment({}))
     assert not isinstance(refused, Compiled)
-    assert re.search(said, refused[0].message)
+    assert re.search(original, refused[0].message)
     assert refused[0].flag == "with-registry-auth"
 
 
-def test_one_damaged_entry_spoils_no_other(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_corrupt_entry_does_not_affect_other_entries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     auths = {"bad": {"auth": "###"}, "worse": 5, "https://reg.example/v1/": _auth("me", "p")}
-    _kept(tmp_path, monkeypatch, {"auths": auths})
-    found = _opened(registry_auth("reg.example/web"))
-    assert (found["username"], found["serveraddress"]) == ("me", "https://reg.example/v1/")
+    _configure(tmp_path, monkeypatch, {"auths": auths})
+    auth = _decode(registry_auth("reg.example/web"))
+    assert (auth["username"], auth["serveraddress"]) == ("me", "https://reg.example/v1/")
 
 
-def test_the_environment_goes_before_the_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    _kept(tmp_path, monkeypatch, {"auths": {"reg.example": _auth("file", "p"), "other.example": _auth("other", "p")}})
+def test_environment_takes_precedence_over_the_config_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    _configure(
+        tmp_path, monkeypatch, {"auths": {"reg.example": _auth("file", "p"), "other.example": _auth("other", "p")}}
+    )
     monkeypatch.setenv("DOCKER_AUTH_CONFIG", json.dumps({"auths": {"reg.example": _auth("env", "p")}}))
-    assert _opened(registry_auth("reg.example/web"))["username"] == "env"
-    assert _opened(registry_auth("other.example/web"))["username"] == "other"
+    assert _decode(registry_auth("reg.example/web"))["username"] == "env"
+    assert _decode(registry_auth("other.example/web"))["username"] == "other"
     monkeypatch.setenv("DOCKER_AUTH_CONFIG", "{")
-    assert _opened(registry_auth("reg.example/web"))["username"] == "file"
+    assert _decode(registry_auth("reg.example/web"))["username"] == "file"
     with pytest.raises(BadCommand, match="DOCKER_AUTH_CONFIG cannot be read"):
         registry_auth("nginx")
 
@@ -149,21 +149,21 @@ def test_the_environment_goes_before_the_files(tmp_path: Path, monkeypatch: pyte
         ("service create reg.example/web", False),
     ],
 )
-async def test_credentials_are_sent_where_they_are_asked_for(line: str, sent: bool) -> None:
-    # WHEN a service is created of an image of a registry
+async def test_credentials_are_sent_only_with_registry_auth(line: str, sent: bool) -> None:
+    # WHEN a service is created from a private registry
     request = parse_line(line)
     assert isinstance(request, Request)
-    asked: list[str] = []
+    queried: list[str] = []
 
     def credentials(image: str) -> str:
-        asked.append(image)
+        queried.append(image)
         return "c2VjcmV0"
 
     compiled = await compile_request(request, StandIn(), CommandEnvironment({}, credentials=credentials))
-    # THEN they are in the header of the write if the line says so, and never in what is shown
+    # THEN the credentials are in the header only if the flag is set, and never in the body
     assert isinstance(compiled, Compiled)
     (write,) = compiled.writes
     headers = dict(write.headers or {})
     assert (headers.get("X-Registry-Auth") == "c2VjcmV0") is sent
     assert "c2VjcmV0" not in json.dumps(write.body)
-    assert all("reg.example" in image for image in asked)
+    assert all("reg.example" in image for image in queried)

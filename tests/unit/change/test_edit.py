@@ -19,49 +19,50 @@ from backends.change.service.requests import ServiceCreate, ServiceUpdate
 from backends.change.steps import Compiled
 from backends.change.verbs import verb_for
 from tests.unit.change.lines import lines
-from tests.unit.change.support import StandIn, recordings, surroundings
+from tests.unit.change.support import StandIn, command_environment, recordings
 
 NAMES = {f"nid-{name}": name for name in ("app", "front", "back")}
 BEFORE: dict[str, Any] = recordings("cli-recorded")[0]["befores"][0]
 
 
 def _spec(words: list[str]) -> dict[str, Any] | None:
-    """The spec that a line of ``service create`` makes, or ``None`` where it is refused."""
+    """Returns the spec for a ``service create`` argv, or ``None`` if it is rejected."""
     request = parse_words(words)
     assert isinstance(request, ServiceCreate)
-    found = asyncio.run(compile_request(request, StandIn(), surroundings({})))
-    if not isinstance(found, Compiled):
+    result = asyncio.run(compile_request(request, StandIn(), command_environment({})))
+    if not isinstance(result, Compiled):
         return None
-    body = found.writes[0].body
+    body = result.writes[0].body
     assert isinstance(body, dict)
     return body
 
 
 def _updated(before: dict[str, Any], update: ServiceUpdate) -> dict[str, Any]:
-    found = asyncio.run(compile_request(update, StandIn(service=copy.deepcopy(before)), surroundings({})))
-    assert isinstance(found, Compiled), found
-    body = found.writes[0].body
+    result = asyncio.run(compile_request(update, StandIn(service=copy.deepcopy(before)), command_environment({})))
+    assert isinstance(result, Compiled), result
+    body = result.writes[0].body
     assert isinstance(body, dict)
     return body
 
 
 def _as_sets(request: ServiceCreate) -> dict[str, list[str]]:
-    """Flags with the order of lists forgotten, and defaults that an update writes taken out."""
+    """Returns the flags with sorted values, without the defaults that an update writes."""
     written = {
         "update-parallelism": "1",
         "rollback-parallelism": "1",
         "restart-condition": "any",
         "stop-grace-period": "10s",
         "hostname": "",
+        "memory-swappiness": "-1",
     }
-    found = {name: sorted(set(values)) for name, values in request.options.items}
-    return {name: values for name, values in found.items() if values != [written.get(name)]}
+    flags = {name: sorted(set(values)) for name, values in request.options.items}
+    return {name: values for name, values in flags.items() if values != [written.get(name)]}
 
 
 @settings(max_examples=60, deadline=None)
 @given(st.data())
-def test_a_service_read_back_and_created_again_is_the_same(data: st.DataObject) -> None:
-    # GIVEN what some line made
+def test_service_spec_round_trips_through_create(data: st.DataObject) -> None:
+    # GIVEN the spec of a random command line
     spec = _spec(data.draw(lines(verb_for(ServiceCreate))))
     if spec is None:
         return
@@ -72,15 +73,15 @@ def test_a_service_read_back_and_created_again_is_the_same(data: st.DataObject) 
     # THEN the spec is the same
     assert again is not None
     container = ("TaskTemplate", "ContainerSpec")
-    # The digest is looked up anew, and what the engine adds by itself is not asked for.
+    # The digest is resolved again, and fields that the engine adds are not sent.
     resolved = ((*container, "Image"), ("TaskTemplate", "Placement", "Platforms"), (*container, "Isolation"))
-    # A window of zero is none, whether it is sent or not.
+    # A zero window equals an unset one.
     assert [c for c in changes(spec, again) if c.path not in resolved and (c.before or c.after)] == []
 
 
 @settings(max_examples=60, deadline=None)
 @given(st.data())
-def test_an_edit_makes_what_the_form_holds(data: st.DataObject) -> None:
+def test_edit_produces_the_values_in_the_form(data: st.DataObject) -> None:
     # GIVEN two services of one mode
     verb = verb_for(ServiceCreate)
     before, wanted = _spec(data.draw(lines(verb))), _spec(data.draw(lines(verb)))
@@ -92,12 +93,19 @@ def test_an_edit_makes_what_the_form_holds(data: st.DataObject) -> None:
     # WHEN the first is edited into the second
     update = update_of("web", before, form, NAMES)
     if not isinstance(update, ServiceUpdate):
-        return  # it says what cannot be done
+        return  # the edit cannot be expressed as an update
     after = _updated(before, update)
-    # THEN what results is what the form held
+    # THEN the result matches the form
     assert _as_sets(as_create(after, NAMES)) == _as_sets(form)
-    # and the edit is a line of its own
+    # and the update round-trips as a command line
     assert parse_line(render(update)) == update
+
+
+def test_clearing_the_swap_limit_is_refused() -> None:
+    before = copy.deepcopy(BEFORE)
+    before["TaskTemplate"].setdefault("Resources", {})["SwapBytes"] = 1 << 30
+    (error,) = update_of("web", before, as_create(BEFORE, NAMES), NAMES)
+    assert "cannot unset the swap limit" in str(error)
 
 
 def test_an_unchanged_form_sends_nothing() -> None:
@@ -108,7 +116,7 @@ def test_an_unchanged_form_sends_nothing() -> None:
     assert _updated(BEFORE, ServiceUpdate(name="web")) == BEFORE
 
 
-def test_what_no_flag_names_stays_untouched() -> None:
+def test_update_preserves_unknown_fields_and_mount_order() -> None:
     # GIVEN a service with fields that we do not know, and mounts that are in no order
     before = copy.deepcopy(BEFORE)
     before["Future"] = {"A": [1, None]}
@@ -147,29 +155,28 @@ def test_what_no_flag_names_stays_untouched() -> None:
         ("--mount-add type=volume,source=data,target=/data", Effect.NONE),
     ],
 )
-def test_each_changed_value_says_whether_tasks_restart(line: str, effect: Effect) -> None:
+def test_each_flag_has_its_effect_on_tasks(line: str, effect: Effect) -> None:
     # WHEN a service is updated
     request = parse_line(f"docker service update {line} web")
     assert isinstance(request, ServiceUpdate)
-    # THEN the table says what happens to its tasks
     assert strongest_effect(changes(BEFORE, _updated(BEFORE, request))) is effect
 
 
 def test_a_duplicate_keeps_all_but_the_digest() -> None:
     # WHEN a service is duplicated
     request = as_create(BEFORE, NAMES)
-    # THEN its line names the tag, whose digest is looked up anew
+    # THEN its command has the tag, whose digest is resolved again
     assert request.image == "web:1"
     assert request.options.values("network") == ("front",)
     assert request.options.values("publish") == ("8080:80",)
     assert unreproduced_fields(BEFORE, NAMES) == ()
 
 
-def test_a_duplicate_says_what_it_would_lose() -> None:
-    # GIVEN a service with what no flag can write
+def test_duplicate_reports_fields_it_would_lose() -> None:
+    # GIVEN a service with a field that no flag sets
     before = copy.deepcopy(BEFORE)
     before["TaskTemplate"]["ContainerSpec"]["Privileges"] = {"NoNewPrivileges": True}
-    # THEN that is named
+    # THEN the field is reported
     assert unreproduced_fields(before, NAMES) == (("TaskTemplate", "ContainerSpec", "Privileges", "NoNewPrivileges"),)
 
 
@@ -183,23 +190,23 @@ def test_a_duplicate_says_what_it_would_lose() -> None:
         ({"health-start-interval": "2s"}, "health-start-interval"),
     ],
 )
-def test_what_an_update_cannot_do_is_said_at_the_field(change: dict[str, Any], flag: str) -> None:
-    # GIVEN a form with a value that docker service update cannot reach
+def test_unsupported_update_is_an_error_on_its_field(change: dict[str, Any], flag: str) -> None:
+    # GIVEN a form with a value that docker service update cannot set
     form = as_create(BEFORE, NAMES)
     options = form.options
     for name, value in change.items():
         options = options.with_values(
             verb_for(ServiceCreate).table, name, value if isinstance(value, tuple) else (value,)
         )
-    # WHEN it is made an update
-    found = update_of("web", BEFORE, ServiceCreate(image=form.image, command=form.command, options=options), NAMES)
+    # WHEN it is converted to an update
+    result = update_of("web", BEFORE, ServiceCreate(image=form.image, command=form.command, options=options), NAMES)
     # THEN the field is named
-    assert isinstance(found, ServiceUpdate) if not flag else isinstance(found, tuple)
-    if isinstance(found, tuple):
-        assert [error.flag for error in found] == [flag]
+    assert isinstance(result, ServiceUpdate) if not flag else isinstance(result, tuple)
+    if isinstance(result, tuple):
+        assert [error.flag for error in result] == [flag]
 
 
-def test_ports_that_would_go_along_are_said() -> None:
+def test_port_removal_that_would_remove_another_is_an_error() -> None:
     # GIVEN two published ports with one container port
     before = copy.deepcopy(BEFORE)
     port = before["EndpointSpec"]["Ports"][0]
@@ -207,13 +214,13 @@ def test_ports_that_would_go_along_are_said() -> None:
     form = as_create(before, NAMES)
     options = form.options.with_values(verb_for(ServiceCreate).table, "publish", ("8080:80",))
     # WHEN one of them is taken out
-    found = update_of("web", before, ServiceCreate(image=form.image, command=form.command, options=options), NAMES)
+    result = update_of("web", before, ServiceCreate(image=form.image, command=form.command, options=options), NAMES)
     # THEN the other one is named
-    assert isinstance(found, tuple)
-    assert "8080:80 would go with 8081:80" in found[0].message
+    assert isinstance(result, tuple)
+    assert "removing 8081:80 would also remove 8080:80" in result[0].message
 
 
-def test_what_follows_from_a_change_is_not_named() -> None:
+def test_derived_changes_are_not_listed() -> None:
     # GIVEN a new image with its platforms, a counted restart, and a variable of that name
     old = {"TaskTemplate": {"ForceUpdate": 0, "ContainerSpec": {"Image": "a:1", "Env": ["ForceUpdate=1"]}}}
     new = {

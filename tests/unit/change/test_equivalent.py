@@ -14,12 +14,10 @@ from tests.unit.headless.test_cp import connected
 
 
 @pytest.mark.parametrize("accepted", [True, False])
-async def test_a_new_engine_is_asked_for_the_mac_address_in_an_older_version(
-    monkeypatch: pytest.MonkeyPatch, accepted: bool
-) -> None:
+async def test_mac_address_is_read_with_an_older_api_version(monkeypatch: pytest.MonkeyPatch, accepted: bool) -> None:
     call = SdkEngine.call
 
-    async def calling(engine: SdkEngine, method: str, path: str, **options: Any) -> Any:
+    async def patched_call(engine: SdkEngine, method: str, path: str, **options: Any) -> Any:
         response: Any = await call(engine, method, path, **options)
         if path.startswith("/v1.51/"):
             if not accepted:
@@ -28,10 +26,10 @@ async def test_a_new_engine_is_asked_for_the_mac_address_in_an_older_version(
         return response
 
     async with connected() as connection:
-        box = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
-        monkeypatch.setattr(SdkEngine, "call", calling)
+        container = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
+        monkeypatch.setattr(SdkEngine, "call", patched_call)
         monkeypatch.setattr(SdkEngine, "api_version", "1.52")
-        equivalent = await read_equivalent(connection.cluster, box.key)
+        equivalent = await read_equivalent(connection.cluster, container.key)
     assert ("--mac-address 92:d0:c6:0a:29:33" in render(equivalent.request)) == accepted
     assert ("MAC address (if it was set)" in equivalent.omitted) != accepted
     assert "--cgroupns" not in render(equivalent.request)

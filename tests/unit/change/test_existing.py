@@ -60,7 +60,11 @@ def _options(value: str) -> dict[str, Any]:
         ({}, {"Labels": OWN}, ["the extra option o"]),
         ({}, {"Labels": {"backup": "yes"}}, ["no label backup"]),
         ({"Options": None}, {"DriverConfig": {"Name": "ebs"}}, ["driver local instead of ebs"]),
-        ({"Options": {"o": "user=a,password=old"}}, _options("user=a,password=new"), ["another secret in option o"]),
+        (
+            {"Options": {"o": "user=a,password=old"}},
+            _options("user=a,password=new"),
+            ["a different secret in option o"],
+        ),
     ],
 )
 def test_volume_differences(existing: Any, wanted: Any, differences: list[str]) -> None:
@@ -81,7 +85,7 @@ def _spec(size: str, *constraints: str) -> dict[str, Any]:
 
 
 async def _warnings(step: ApiCall, *targets: SpecChange) -> list[str]:
-    """The warnings up to their differences, in a swarm whose node w2 cannot be read."""
+    """Returns the warnings without their list of differences, in a swarm whose node w2 is unreachable."""
 
     async def engine_of(node_id: str) -> Any:
         if node_id == "w2":
@@ -94,7 +98,7 @@ async def _warnings(step: ApiCall, *targets: SpecChange) -> list[str]:
     return [text.partition(" keeps")[0] for text in result.warnings]
 
 
-async def test_a_new_service_or_container_is_warned_of_the_volumes_where_it_can_run() -> None:
+async def test_create_warns_of_existing_volumes_on_eligible_nodes() -> None:
     on_workers = ApiCall("POST", "/services/create", _spec("9m", "node.role==worker"))
     assert await _warnings(on_workers) == ["The existing volume data on w1"]
     assert await _warnings(ApiCall("POST", "/services/create", _spec("1m"))) == []
@@ -102,9 +106,12 @@ async def test_a_new_service_or_container_is_warned_of_the_volumes_where_it_can_
     assert await _warnings(run) == ["The existing volume data on mgr"]
 
 
-async def test_an_update_is_warned_only_where_it_changes_the_mounts() -> None:
+async def test_update_warns_only_if_mounts_change() -> None:
     small, large, path = _spec("1m"), _spec("9m"), "/services/s-db/update?version=1"
-    expected = ["The existing volume data on mgr and w1", "Unknown: w2 cannot be read. If volume data exists there, it"]
+    expected = [
+        "The existing volume data on mgr and w1",
+        "Unknown: w2 cannot be queried. If volume data exists there, it",
+    ]
     assert await _warnings(ApiCall("POST", path), SpecChange("service", "s-db", "db", 1, small, large)) == expected
     assert await _warnings(ApiCall("POST", path), SpecChange("service", "s-db", "db", 1, large, large)) == []
     rollback = SpecChange("service", "s-db", "db", 1, small, small, previous=large)

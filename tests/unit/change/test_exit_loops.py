@@ -1,4 +1,4 @@
-"""Services whose tasks exit with 0 again and again: a failure, unless they are meant to."""
+"""Services whose tasks repeatedly exit with 0: a failure, unless that is intended."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from backends.change.service.convergence import ConvergenceState, Watch, evaluate_convergence
 from backends.model import Healthcheck, Mode, RestartPolicy, Task, UpdateStatus
 from backends.state.service_health import EXIT_LOOP_FIX
-from tests.unit.change.test_true_success import CREATE, _ended, _health, _world
+from tests.unit.change.test_convergence_edge_cases import CREATE, _ended, _health, _world
 from tests.unit.change.world import NOW, task, world
 
 
@@ -24,13 +24,13 @@ def _runs(exits: int = 3, cycle: float = 6.0, age: float = 1.0, state: str = "re
 @pytest.mark.parametrize("restart", [RestartPolicy(), RestartPolicy(delay=0), RestartPolicy(max_attempts=100)])
 def test_repeated_quick_exits_are_a_failure(state: str, restart: RestartPolicy) -> None:
     snapshot = _world(*_runs(state=state), replicas=1, restart=restart)
-    standing, health = evaluate_convergence(CREATE, snapshot, elapsed=20.0, steady=20.0), _health(snapshot)
-    assert (standing.progress, standing.hint) == (ConvergenceState.FAILED, EXIT_LOOP_FIX)
+    convergence, health = evaluate_convergence(CREATE, snapshot, elapsed=20.0, steady=20.0), _health(snapshot)
+    assert (convergence.progress, convergence.hint) == (ConvergenceState.FAILED, EXIT_LOOP_FIX)
     assert (health.word, health.error, health.until) == ("failing", EXIT_LOOP_FIX, NOW + 14 + restart.delay)
-    assert all("slot 1 has exited with 0" in text for text in (standing.message, health.reason))
+    assert all("slot 1 has exited with 0" in text for text in (convergence.message, health.reason))
 
 
-def test_a_global_service_loops_on_a_node() -> None:
+def test_exit_loop_of_a_global_service_names_the_node() -> None:
     assert "on mgr it has exited with 0" in _health(_world(*_runs(slot=0), mode=Mode.GLOBAL, replicas=None)).reason
 
 
@@ -47,20 +47,20 @@ def test_a_global_service_loops_on_a_node() -> None:
         pytest.param(_runs(), {"mode": Mode.REPLICATED_JOB}, id="job"),
     ],
 )
-def test_exits_that_are_no_loop(tasks: list[Task], service: dict[str, Any]) -> None:
+def test_exits_that_are_not_a_loop(tasks: list[Task], service: dict[str, Any]) -> None:
     snapshot = _world(*tasks, replicas=1, **service)
     assert _health(snapshot).word != "failing"
     assert evaluate_convergence(CREATE, snapshot, elapsed=20.0).progress is not ConvergenceState.FAILED
 
 
 @pytest.mark.parametrize("state", ["ready", "starting"])
-def test_a_service_with_a_long_restart_delay_is_complete_between_its_runs(state: str) -> None:
+def test_long_restart_delay_is_complete_between_runs(state: str) -> None:
     snapshot = _world(*_runs(cycle=61, state=state), replicas=1, restart=RestartPolicy(delay=60))
     assert evaluate_convergence(CREATE, snapshot, elapsed=4.0).progress is ConvergenceState.CONVERGED
     assert _health(snapshot).word == "complete"
 
 
-def test_a_server_that_waits_for_a_long_restart_delay_is_degraded() -> None:
+def test_server_waiting_for_a_long_restart_delay_is_degraded() -> None:
     ports = world().services["s-web"].ports
     health = _health(_world(*_runs(exits=1), replicas=1, restart=RestartPolicy(delay=60), ports=ports))
     assert (health.word, "to run again after 1 min" in health.reason) == ("degraded", True)
@@ -73,13 +73,17 @@ def test_a_scheduled_service_whose_last_run_failed_is_failing() -> None:
 
 
 @pytest.mark.parametrize("state", ["paused", "rollback_completed"])
-def test_an_update_that_stopped_at_an_exit_says_so(state: str) -> None:
+def test_update_stopped_by_an_exit_reports_the_exit(state: str) -> None:
     snapshot = _world(*_runs(exits=1), replicas=1, update=UpdateStatus(state=state, started=NOW - 10))
-    standing = evaluate_convergence(Watch("s-web", True, frozenset(), 0.0, version=8), snapshot)
-    assert (standing.progress.ended, "exited with 0" in standing.message, standing.hint) == (True, True, EXIT_LOOP_FIX)
+    convergence = evaluate_convergence(Watch("s-web", True, frozenset(), 0.0, version=8), snapshot)
+    assert (convergence.progress.ended, "exited with code 0" in convergence.message, convergence.hint) == (
+        True,
+        True,
+        EXIT_LOOP_FIX,
+    )
 
 
-def test_a_task_with_a_health_check_may_have_exited_because_it_was_stopped() -> None:
+def test_exit_with_a_health_check_mentions_both_causes() -> None:
     status, check = UpdateStatus(state="rollback_completed", started=NOW - 10), Healthcheck(test=("CMD", "false"))
     snapshot = _world(*_runs(exits=1), replicas=1, update=status, healthcheck=check)
     assert (
@@ -90,11 +94,11 @@ def test_a_task_with_a_health_check_may_have_exited_because_it_was_stopped() -> 
 
 @pytest.mark.parametrize("end", ["failed", "complete"])
 @pytest.mark.parametrize("state", ["completed", "rollback_completed"])
-def test_a_rollout_that_completed_over_a_dying_task_is_watched_further(state: str, end: str) -> None:
+def test_completed_rollout_with_a_dead_task_is_monitored_further(state: str, end: str) -> None:
     watch = Watch("s-web", True, frozenset(), 0.0, rolling_back=state != "completed", version=8)
     tasks = _ended("first", 1, end, created=NOW - 9), task("second", "s-web", 1, "mgr", created=NOW - 1)
     snapshot = _world(*tasks, replicas=1, update=UpdateStatus(state=state, started=NOW - 10))
     assert evaluate_convergence(watch, snapshot, steady=1.0).progress is ConvergenceState.WORKING
-    standing = evaluate_convergence(watch, snapshot, steady=6.0)
-    assert standing.progress is ConvergenceState.CONVERGED
-    assert standing.note == ("1 new task of web failed first: exit (1)" if end == "failed" else "")
+    convergence = evaluate_convergence(watch, snapshot, steady=6.0)
+    assert convergence.progress is ConvergenceState.CONVERGED
+    assert convergence.note == ("1 new task of web failed during the update: exit (1)" if end == "failed" else "")

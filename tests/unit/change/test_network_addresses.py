@@ -1,4 +1,4 @@
-"""Addresses of a network, options of drivers, and what is checked of both while they are typed."""
+"""Network addresses, driver options, and their validation while typing."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def _full() -> Snapshot:
     app = network("n-app", attachable=True, endpoints=ends)
     app = type(app)(**{f: getattr(app, f) for f in app.__struct_fields__} | {"ipam": Ipam(configs=(config,))})
     snapshot = world()
-    box = Container(
+    container = Container(
         id="c-box",
         name="box",
         node_id="mgr",
@@ -50,14 +50,14 @@ def _full() -> Snapshot:
         task("t-web1", "s-web", 1, "mgr", networks=(TaskAttachment(network_id="n-app", addresses=("10.0.1.3/24",)),))
     )
     networks = MappingProxyType({**snapshot.networks, "n-app": app})
-    return replace(snapshot, networks=networks, containers=by_id(box, lone), tasks=tasks)
+    return replace(snapshot, networks=networks, containers=by_id(container, lone), tasks=tasks)
 
 
-def test_each_address_says_who_has_it() -> None:
+def test_used_addresses_have_their_holders() -> None:
     # GIVEN a network with holders of each kind
     snapshot = _full()
     app = snapshot.networks["n-app"]
-    # WHEN it is asked who has which address THEN each is named, with its node
+    # THEN each address has its holder and node
     assert holders_of_addresses(app, snapshot) == {
         "10.0.1.1": "the gateway",
         "10.0.1.2": "the virtual IP of web",
@@ -72,7 +72,7 @@ def test_each_address_says_who_has_it() -> None:
     assert describe_capacity(app, snapshot).endswith("free")
 
 
-def test_what_is_typed_narrows_what_is_offered_and_a_held_one_says_whose_it_is() -> None:
+def test_address_choices_are_filtered_by_prefix() -> None:
     snapshot = _full()
     app = snapshot.networks["n-app"]
 
@@ -80,9 +80,9 @@ def test_what_is_typed_narrows_what_is_offered_and_a_held_one_says_whose_it_is()
         return [(c.address, c.description) for c in choices(app, snapshot, typed)]
 
     assert offered("10.0.1.") == [
-        ("10.0.1.7", "the next free one"),
+        ("10.0.1.7", "next free"),
         ("10.0.1.8", "free"),
-        ("10.0.1.200", "free, far from those given out automatically"),
+        ("10.0.1.200", "free, far from auto-assigned addresses"),
         ("10.0.1.6", "reserved for printer"),
     ]
     assert offered("10.0.1.3")[-1] == ("10.0.1.3", "web.1 on mgr")
@@ -90,8 +90,8 @@ def test_what_is_typed_narrows_what_is_offered_and_a_held_one_says_whose_it_is()
     assert offered("192.168.0.1") == []
 
 
-def test_ranges_and_ipv6_are_kept_to() -> None:
-    # GIVEN a network that gives out a part of its subnet only, and one of IPv6
+def test_free_addresses_respect_ip_range_and_ipv6() -> None:
+    # GIVEN a network with an IP range and an IPv6 subnet
     config = (
         IpamConfig(subnet="192.168.7.0/24", ip_range="192.168.7.128/30", gateway="192.168.7.128"),
         IpamConfig(subnet="2001:db8::/64"),
@@ -99,23 +99,29 @@ def test_ranges_and_ipv6_are_kept_to() -> None:
     lan = network("n-lan", driver="macvlan")
     lan = type(lan)(**{f: getattr(lan, f) for f in lan.__struct_fields__} | {"ipam": Ipam(configs=config)})
     snapshot = world(networks=by_id(lan))
-    # WHEN free ones are asked for THEN they are of that part
+    # THEN free addresses are within the range
     assert free_addresses(lan, snapshot, 4, 5) == ("192.168.7.129", "192.168.7.130", "192.168.7.131")
     assert free_addresses(lan, snapshot, 6, 2) == ("2001:db8::2", "2001:db8::3")
 
 
-def _found(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
+def _findings(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
     request = parse_line(f"docker network {line}")
     assert isinstance(request, Request), request
-    found = check(request, snapshot, env=CommandEnvironment(environ={}))
-    return [(f.severity.name, f.flag, f.message, f.instead) for f in found]
+    findings = check(request, snapshot, env=CommandEnvironment(environ={}))
+    return [(f.severity.name, f.flag, f.message, f.instead) for f in findings]
 
 
 @pytest.mark.parametrize(
     ("line", "severity", "flag", "words", "instead"),
     [
-        ("connect --ip 10.0.1.3 app lone", "ERROR", "ip", "10.0.1.3 is web.1 on mgr", "10.0.1.7, the next free one"),
-        ("connect --ip 10.0.1.255 app lone", "ERROR", "ip", "the broadcast address", "an IPv4 address of 10.0.1.0/24"),
+        (
+            "connect --ip 10.0.1.3 app lone",
+            "ERROR",
+            "ip",
+            "10.0.1.3 is web.1 on mgr",
+            "10.0.1.7, the next free address",
+        ),
+        ("connect --ip 10.0.1.255 app lone", "ERROR", "ip", "the broadcast address", "an IPv4 address in 10.0.1.0/24"),
         ("connect --ip6 fd00::2 app lone", "ERROR", "ip6", "app has no IPv6 subnet", "leave it empty"),
         ("connect --ip 172.17.0.9 bridge lone", "ERROR", "ip", "the engine assigns the addresses", "leave it empty"),
         ("connect --alias x bridge lone", "ERROR", "alias", "not on bridge", "leave it empty"),
@@ -123,11 +129,11 @@ def _found(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
             "connect --link-local-ip x app lone",
             "ERROR",
             "link-local-ip",
-            "x is not an address",
+            "x is not an IP address",
             "such as 169.254.34.68",
         ),
-        ("connect --alias web app lone", "WARNING", "alias", "web is already web", "another name"),
-        ("connect --alias tool app lone", "WARNING", "alias", "tool is already box", "another name"),
+        ("connect --alias web app lone", "WARNING", "alias", "web already refers to web", "another name"),
+        ("connect --alias tool app lone", "WARNING", "alias", "tool already refers to box", "another name"),
         ("create --subnet 10.9.0.0/24 --gateway 10.9.0.0 n", "ERROR", "gateway", "the network address", "10.9.0.1"),
         ("create -d overlay --subnet 10.9.0.0/20 n", "NOTE", "subnet", "larger than a /24", "several networks"),
         ("create -o com.docker.network.bridge.enable_icc=perhaps n", "ERROR", "opt", "enable_icc takes true", "true"),
@@ -138,29 +144,29 @@ def _found(line: str, snapshot: Snapshot) -> list[tuple[str, str, str, str]]:
             "create --config-only --attachable n",
             "ERROR",
             "attachable",
-            "only describes a network",
+            "only holds node-local settings",
             "--attachable belongs",
         ),
-        ("create --config-only --config-from app n", "ERROR", "config-from", "cannot be created from another", "leave"),
-        ("create --config-from app --subnet 10.9.0.0/24 n", "ERROR", "subnet", "already sets this", "leave --subnet"),
+        ("create --config-only --config-from app n", "ERROR", "config-from", "cannot be created from another", "omit"),
+        ("create --config-from app --subnet 10.9.0.0/24 n", "ERROR", "subnet", "already sets this", "omit --subnet"),
         (
             "create -d macvlan --scope swarm -o parent=eth0 n",
             "WARNING",
             "scope",
-            "created on each node",
+            "needs a config-only network on each node",
             "--config-from",
         ),
     ],
 )
-def test_what_is_wrong_is_said_at_its_field_with_what_would_be_right(
-    line: str, severity: str, flag: str, words: str, instead: str
-) -> None:
-    found = _found(line, _full())
-    assert any(s == severity and f == flag and words in t and i.startswith(instead) for s, f, t, i in found), found
+def test_findings_have_a_flag_and_a_suggestion(line: str, severity: str, flag: str, words: str, instead: str) -> None:
+    findings = _findings(line, _full())
+    assert any(s == severity and f == flag and words in t and i.startswith(instead) for s, f, t, i in findings), (
+        findings
+    )
 
 
-def test_every_known_option_takes_what_it_says_and_refuses_nonsense() -> None:
-    # WHEN each option is given one of its own values, and one that cannot be
+def test_driver_options_validate_their_values() -> None:
+    # WHEN each option is given its valid values and an invalid one
     for driver, options in OPTIONS.items():
         for option in options:
             assert option.help

@@ -58,14 +58,14 @@ def test_a_task_larger_than_its_node_displaces_no_other() -> None:
 
 
 @pytest.mark.parametrize(("networks", "expected"), [((), False), ((ServiceNetwork(target="n-app"),), True)])
-def test_only_a_task_on_a_network_makes_the_swarm_write_a_node(networks, expected) -> None:
+def test_only_a_task_with_a_network_triggers_a_node_write(networks, expected) -> None:
     start = PredictedEffect(Action.START, "task", owner="web")
     effects = _after(_swarm(_agent(5)), start, new=[_service("web", 0, networks=networks)])
     assert ((Action.REPLACE, "db") in _actions(effects)) is expected
 
 
 @pytest.mark.parametrize(("gib", "expected"), [(3, set()), (4, {(Action.OVERCOMMIT, "db")})])
-def test_the_plan_that_overcommits_a_node_warns(gib, expected) -> None:
+def test_overcommitting_a_node_is_a_warning(gib, expected) -> None:
     start = PredictedEffect(Action.START, "task", node="w1", owner="agent")
     assert _actions(_after(_swarm(), start, new=[_agent(gib)[0]])) == expected
 
@@ -78,7 +78,7 @@ def test_completed_jobs_count_before_docker_29_6(version, expected) -> None:
 
 
 @pytest.mark.parametrize(("gib", "expected"), [(9, {("renew", "w1"), ("stop", "mgr"), ("start", "w2")}), (0, set())])
-def test_a_global_job_catches_up_with_its_nodes_when_a_task_is_rejected(gib, expected) -> None:
+def test_global_job_is_reconciled_when_a_task_is_rejected(gib, expected) -> None:
     # GIVEN a job that still has a task on the drained manager, and none on a node that joined later
     job = _service("job", gib, mode=Mode.GLOBAL_JOB)
     snapshot = _swarm(*((job, task(n, "job", 0, n, "pending", desired_state="complete")) for n in ("w1", "mgr")))
@@ -87,16 +87,16 @@ def test_a_global_job_catches_up_with_its_nodes_when_a_task_is_rejected(gib, exp
     assert not any(effect.certain for effect in effects)
 
 
-def test_a_pending_task_competes_for_the_room_that_an_update_frees() -> None:
+def test_pending_task_competes_for_freed_capacity() -> None:
     snapshot = _swarm((_service("batch", 5), task("t-batch", "batch", 1, "", "pending")))
     db, update = snapshot.services["db"], tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {})
     effects = with_capacity(list(tasks.updated(db, db, update, snapshot)), db, snapshot)
     (text,) = warnings(effects)
-    assert text.startswith("A new task of db may find no node (a pending task of batch may take the room)")
+    assert text.startswith("A new task of db may not be schedulable (a pending task of batch may use up the capacity)")
     assert _actions(_after(snapshot, *effects)) == {(Action.START, "batch")}
 
 
-def test_a_swarm_with_room_has_no_further_effects() -> None:
+def test_spare_capacity_causes_no_side_effects() -> None:
     snapshot = _swarm((_service("agent", 3, mode=Mode.GLOBAL), task("t-agent", "agent", 0, "w1")))
     assert _after(snapshot, LABEL) == []
     paused = replace(_swarm(_agent(5)), nodes=by_id(changed(snapshot.nodes["w1"], availability="pause")))
@@ -110,17 +110,17 @@ def _updated(snapshot, name, gib, order):
 
 
 @pytest.mark.parametrize(("before", "after", "may_wait"), [(1, 1, False), (0, 1, False), (0, 2, True)])
-def test_start_first_needs_old_tasks_that_make_room(before, after, may_wait) -> None:
+def test_start_first_may_stall_without_spare_capacity(before, after, may_wait) -> None:
     web = changed(_service("web", before), replicas=2)
     snapshot = _swarm(*((web, task(f"t{slot}", "web", slot, "w1")) for slot in (1, 2)))
     effects = _updated(replace(snapshot, listed={}), "web", after, "start-first")
     assert [e.certain for e in effects if e.action is Action.STALL] == [False] * may_wait
     assert {e.certain for e in effects if e.action is Action.REPLACE} == {not may_wait}
-    assert ("(there is room for 1 of 2 tasks): the update then waits" in " ".join(warnings(effects))) is may_wait
+    assert ("(there is capacity for 1 of 2 tasks): the update then waits" in " ".join(warnings(effects))) is may_wait
 
 
 @pytest.mark.parametrize(("gib", "doubtful"), [(3, set()), (4, {"db", "web"})])
-def test_the_services_of_a_drained_node_compete_for_room(gib, doubtful) -> None:
+def test_drained_services_compete_for_capacity(gib, doubtful) -> None:
     snapshot = _swarm((_service("web", gib), task("t-web", "web", 1, "w1")))
     snapshot = replace(snapshot, nodes=by_id(*snapshot.nodes.values(), node("w2")))
     drained = changed(snapshot.nodes["w1"], availability="drain")
@@ -130,7 +130,7 @@ def test_the_services_of_a_drained_node_compete_for_room(gib, doubtful) -> None:
     assert _actions(contended(effects, snapshot.services, after)) == {(Action.EVICT, name) for name in doubtful}
 
 
-def test_a_job_that_overcommits_a_node_by_itself_is_warned_of() -> None:
+def test_job_that_overcommits_a_node_is_a_warning() -> None:
     job = _service("job", 2, mode=Mode.REPLICATED_JOB, networks=(ServiceNetwork(target="n-app"),))
     snapshot = _swarm((job, task("t-job", "job", 0, "w1", "complete", desired_state="complete")))
     effects = _after(snapshot, PredictedEffect(Action.START, "task", owner="job"))
@@ -139,7 +139,7 @@ def test_a_job_that_overcommits_a_node_by_itself_is_warned_of() -> None:
 
 
 @pytest.mark.parametrize(("gib", "certain"), [(4, False), (9, True)])
-def test_a_successor_may_find_room_on_an_overcommitted_node(gib, certain) -> None:
+def test_replacement_task_may_fit_on_an_overcommitted_node(gib, certain) -> None:
     snapshot = _swarm((_service("web", 0), task("t-web", "web", 1, "w1")))
     (effect,) = _updated(snapshot, "web", gib, "stop-first")
     weakened = unsettled(effect, [snapshot.nodes["w1"]], {"web": _service("web", gib)})
@@ -152,7 +152,7 @@ def test_each_completed_task_of_a_job_may_run_again() -> None:
     assert sum((e.action, e.owner) == (Action.START, "job") for e in _after(_swarm(*done), LABEL)) == 2
 
 
-def test_a_node_with_room_lets_a_waiting_update_continue() -> None:
+def test_new_capacity_resumes_a_waiting_update() -> None:
     web = changed(_service("web", 1, update=UpdateStatus(state="updating", started=10.0)), replicas=3)
     own = ("old1", 1, "w1", "running", 1), ("new1", 1, "", "pending", 11), ("old2", 2, "w1", "running", 1)
     own += (("new3", 3, "w1", "running", 11),)

@@ -1,4 +1,4 @@
-"""Predictions where the lab's differential test cannot go: nodes that cannot be read, many replicas, long values."""
+"""Predictions that the lab's differential test cannot cover: unreachable nodes, many replicas, long values."""
 
 from __future__ import annotations
 
@@ -41,21 +41,21 @@ class Manager:
 
 
 def _removal_of_db(image_volumes, *mounts, image="mysql:8"):
-    """(effects, nodes that were asked) of removing a service whose worker is not reachable."""
-    snapshot, asked = world(), []
+    """Returns (effects, queried nodes) for removing a service whose worker is unreachable."""
+    snapshot, queried = world(), []
     db = changed(snapshot.services["s-db"], mounts=mounts)
     running = task("t-db1", "s-db", 1, "w1", container_id="c-db", image=image)
     snapshot = replace(snapshot, services=by_id(db), tasks=by_id(running))
 
     async def engine_of(node_id):
-        asked.append(node_id)
+        queried.append(node_id)
         raise Unreachable("w1: no key")
 
     compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/services/db"),))
-    return asyncio.run(predicted(compiled, Inspector(snapshot, Manager(image_volumes), engine_of))).effects, asked
+    return asyncio.run(predicted(compiled, Inspector(snapshot, Manager(image_volumes), engine_of))).effects, queried
 
 
-def test_a_task_that_was_rejected_before_its_start_has_volumes_too() -> None:
+def test_rejected_task_has_volumes_too() -> None:
     volume = {"Type": "volume", "Name": "a" * 64, "Destination": "/scratch"}
     container = {"Id": "c-db", "Labels": {"com.docker.swarm.task.id": "t-db1"}, "Mounts": [volume]}
 
@@ -81,16 +81,16 @@ def test_volumes_on_an_unreachable_node_come_from_spec_and_image() -> None:
 def test_without_node_and_image_the_volumes_are_unknown() -> None:
     effects, _ = _removal_of_db(None)
     assert not lost_volumes(effects)
-    assert [text.partition(".")[0] for text in warnings(effects)] == ["Unknown: w1 cannot be read"]
+    assert [text.partition(".")[0] for text in warnings(effects)] == ["Unknown: w1 cannot be queried"]
 
 
-@pytest.mark.parametrize(("image", "asked"), [("mysql:8", ["w1"]), ("mysql:8@sha256:" + "a" * 64, [])])
-def test_only_a_digest_spares_the_connection(image, asked) -> None:
-    assert _removal_of_db([], image=image)[1] == asked
+@pytest.mark.parametrize(("image", "queried"), [("mysql:8", ["w1"]), ("mysql:8@sha256:" + "a" * 64, [])])
+def test_node_is_queried_unless_the_image_has_a_digest(image, queried) -> None:
+    assert _removal_of_db([], image=image)[1] == queried
 
 
 @pytest.mark.parametrize("path", ["/plugins/x/enable", "/containers/x/exec", "/images/x/push"])
-def test_a_write_that_is_not_understood_counts_as_a_loss(path) -> None:
+def test_unknown_write_counts_as_a_loss(path) -> None:
     compiled = Compiled(request_of("service rm db"), (ApiCall("POST", path),))
     (effect,) = asyncio.run(predicted(compiled, Inspector(world(), Manager(None)))).effects
     assert (effect.action, effect.danger) == (Action.UNKNOWN, Danger.LOSES)
@@ -130,7 +130,7 @@ def test_a_huge_scale_up_is_one_effect() -> None:
         ),
     ],
 )
-def test_a_constraint_asks_by_the_tasks_that_it_moves(constraint, verdict, first) -> None:
+def test_constraint_confirmation_depends_on_moved_tasks(constraint, verdict, first) -> None:
     spec = {"Name": "web", "Mode": {"Replicated": {"Replicas": 2}}, "TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
     plan = planned(f"service update --constraint-add {constraint} web", service=spec)
     assert plan.verdict is verdict
@@ -223,7 +223,7 @@ def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=
         ("w1", {"on": "w2"}, MISSES, Danger.LOSES),
         ("w1", {"on": "w2", "mode": {"Global": {}}}, MISSES, Danger.LOSES),
         ("w1", {"on": "w2", "unreadable": "w2"}, f"{MAY_MISS}on w1:", Danger.STOPS),
-        ("", {"unreadable": "w1 w2"}, "Unknown: w1 and w2 cannot be read. If there is data in dbdata", Danger.NONE),
+        ("", {"unreadable": "w1 w2"}, "Unknown: w1 and w2 cannot be queried. If dbdata has data there", Danger.NONE),
         ("", {"unreadable": "w1", "on": "w1"}, "", Danger.NONE),
     ],
 )
@@ -233,7 +233,7 @@ def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, w
     assert danger_of(effects) is danger
 
 
-def test_a_mount_that_asks_for_a_share_misses_an_existing_local_volume(monkeypatch) -> None:
+def test_nfs_mount_misses_an_existing_local_volume(monkeypatch) -> None:
     monkeypatch.setitem(DBDATA, "VolumeOptions", {"DriverConfig": {"Options": {"type": "nfs"}}})
     assert MISSES in warnings(_with_dbdata("w1", on="w2"))
 
@@ -248,10 +248,10 @@ def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
     web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
     plan = planned("service scale web=3", replace(snapshot, services=by_id(web)))
     assert plan.verdict is ConfirmationLevel.ASK
-    assert "a rollback returns to its spec" in plan.cautions[0]
+    assert "a rollback returns to that update's spec" in plan.cautions[0]
 
 
-def test_the_container_of_a_task_is_not_started_again_as_undo() -> None:
+def test_stopping_a_task_container_has_no_undo() -> None:
     labels = {"com.docker.swarm.task.id": "t-web1", "com.docker.swarm.service.id": "s-web"}
     details = {"Id": "c1", "Name": "/web.1", "State": {"Running": True}, "Config": {"Labels": labels}}
     effects = tuple(containers.action_effects("stop", {}, {}, details, world()))
@@ -280,16 +280,16 @@ def _reserving(gib, order="stop-first", **more):
         (9, "start-first", [(Action.REPLACE, False), (Action.REPLACE, False), (Action.STALL, True)]),
     ],
 )
-def test_new_tasks_need_room(gib, order, expected) -> None:
+def test_new_tasks_need_capacity(gib, order, expected) -> None:
     assert [(effect.action, effect.certain) for effect in _reserving(gib, order)] == expected
 
 
-def test_a_global_task_needs_room_on_its_own_node() -> None:
+def test_global_task_needs_capacity_on_its_own_node() -> None:
     (text,) = warnings(_reserving(9, mode=Mode.GLOBAL))
-    assert text.startswith("No node fits a new task of web (w1: 8 GiB free)")
+    assert text.startswith("No node can run a new task of web (w1: 8 GiB free)")
 
 
-def test_a_drain_counts_the_room_on_other_nodes() -> None:
+def test_drain_counts_capacity_on_other_nodes() -> None:
     snapshot = world()
     web = changed(snapshot.services["s-web"], constraints=("node.role==worker",), max_per_node=2)
     running = by_id(*(task(f"t{slot}", "s-web", slot, node) for slot, node in enumerate(("w1", "w1", "w2"), 1)))
@@ -306,7 +306,7 @@ def test_a_stopped_task_of_a_paused_node_may_have_no_successor() -> None:
     assert [effect.action for effect in tasks.container_ended("t1", snapshot)] == [Action.EVICT]
 
 
-def test_the_history_loses_the_task_with_the_oldest_status() -> None:
+def test_task_history_drops_the_oldest_status() -> None:
     # GIVEN a full history whose first task waited, and was shut down after the second
     times = {"t1": 50, "t2": 20, "t3": 60, "t4": 70}
     past = [
@@ -314,7 +314,7 @@ def test_the_history_loses_the_task_with_the_oldest_status() -> None:
         for order, (id, since) in enumerate(times.items())
     ]
     snapshot = replace(world(), tasks=by_id(*past, task("t5", "s-web", 1, "w1")))
-    # WHEN the slot gets another task THEN the second one goes
+    # WHEN the slot gets another task THEN the second one is removed
     assert [e.id for e in tasks.container_ended("t5", snapshot) if e.action is Action.REMOVE] == ["t2"]
 
 
@@ -325,7 +325,7 @@ def test_a_name_of_one_letter_is_refused_before_it_is_sent() -> None:
 
 
 @pytest.mark.parametrize(("writes", "certain"), [(1, []), (2, [False])])
-def test_the_ports_of_a_task_that_is_older_than_the_previous_spec_are_unknown(writes, certain) -> None:
+def test_ports_of_a_task_older_than_the_previous_spec_are_unknown(writes, certain) -> None:
     # GIVEN a task that was kept when its service got a port together with a placement preference
     first = {"TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
     second = {
@@ -343,7 +343,7 @@ def test_the_ports_of_a_task_that_is_older_than_the_previous_spec_are_unknown(wr
     ("on_node", "in_mount", "stays"),
     [("", "", True), ("", "nfs", True), ("nfs", "", False), (None, "", True), (None, "nfs", False)],
 )
-def test_the_node_that_a_task_leaves_tells_whether_its_volume_is_a_share(on_node, in_mount, stays) -> None:
+def test_shared_volume_is_detected_on_the_source_node(on_node, in_mount, stays) -> None:
     # GIVEN a share of the same name on the manager; ``on_node`` is None where the task's node cannot be read
     db = changed(world().services["s-db"], mounts=(MountSpec(source="dbdata", filesystem=in_mount),))
     snapshot = world(services=by_id(db), volumes=by_id(Volume(name="dbdata", node_id="mgr", options={"type": "nfs"})))
@@ -359,7 +359,7 @@ def test_the_node_that_a_task_leaves_tells_whether_its_volume_is_a_share(on_node
     assert any(effect.action is Action.ABANDON for effect in effects) is stays
 
 
-def test_a_pending_replica_may_start_without_the_folder_that_it_wrote_to() -> None:
+def test_pending_replica_may_start_without_its_bind_mount_data() -> None:
     db = changed(world().services["s-db"], mounts=(MountSpec(type="bind", source="/srv/db"),))
     past = task("t1", "s-db", 1, "w1", "shutdown", desired_state="shutdown", container_id="c", created=1.0)
     effects = list(tasks.data_of_pending(db, world(tasks=by_id(past, task("t2", "s-db", 1, "", "pending")))))

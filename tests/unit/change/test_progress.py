@@ -1,4 +1,4 @@
-"""Pulls: what is told of their layers, and what a registry's refusal becomes."""
+"""Image pulls: layer progress and registry errors."""
 
 from __future__ import annotations
 
@@ -18,33 +18,33 @@ from backends.transport.base import transport_for
 
 def test_layers_are_summed_up() -> None:
     layers = Layers()
-    # WHEN one layer is there, one is half loaded and one is only known
-    for told in (
+    # WHEN one layer exists, one is half downloaded and one is pending
+    for event in (
         {"status": "Pulling from nginx", "id": "1.28"},
         {"status": "Already exists", "id": "a"},
         {"status": "Pulling fs layer", "id": "b"},
         {"status": "Pulling fs layer", "id": "c"},
         {"status": "Downloading", "id": "b", "progressDetail": {"current": 5 << 20, "total": 10 << 20}},
     ):
-        layers = layers.updated(told)
-    # THEN the sum says so, and counts a layer that is being unpacked as loaded
+        layers = layers.updated(event)
+    # THEN the totals reflect that, and a layer being extracted counts as downloaded
     assert layers.message == "5 MiB of 10 MiB, 1 of 3 layers"
     extracting = {"status": "Extracting", "id": "b", "progressDetail": {"current": 1, "total": 10 << 20}}
     assert layers.updated(extracting).message == "10 MiB of 10 MiB, 1 of 3 layers"
 
 
-async def test_a_pull_is_followed_to_its_end() -> None:
+async def test_pull_reports_progress_until_done() -> None:
     async with FakeServer("plain") as server:
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         await engine.connect()
-        told: list[str] = []
-        # WHEN an image is pulled, THEN it is there at the end, and its layers were told
-        await pull(engine, ApiCall("POST", "/images/create?fromImage=lab%2Fnew&tag=2"), told.append)
+        progress: list[str] = []
+        # WHEN an image is pulled THEN it exists afterwards, and progress was reported
+        await pull(engine, ApiCall("POST", "/images/create?fromImage=lab%2Fnew&tag=2"), progress.append)
         assert any("lab/new:2" in image["RepoTags"] for image in server.api.host.images.values())
-        assert told[-1].endswith("4 of 4 layers")
+        assert progress[-1].endswith("4 of 4 layers")
         # WHEN no registry has it, THEN that is an error
         with pytest.raises(BackendError, match="Pull access denied"):
-            await pull(engine, ApiCall("POST", "/images/create?fromImage=nosuch&tag=1"), told.append)
+            await pull(engine, ApiCall("POST", "/images/create?fromImage=nosuch&tag=1"), progress.append)
         await engine.aclose()
 
 

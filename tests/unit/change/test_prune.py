@@ -1,4 +1,4 @@
-"""Prunes keep what docker keeps; ``rmi`` promises only what happens; names are checked again before they go."""
+"""Prunes keep what docker keeps; ``rmi`` plans are accurate; names are checked again before removal."""
 
 from __future__ import annotations
 
@@ -38,27 +38,27 @@ def image(id: str, *tags: str, **more: Any) -> Image:
     return Image(image_id=id, node_id="mgr", tags=tags, **{"size": 100 << 20, **more})
 
 
-def node_with(*things: Image | Volume | Container | Network | Service, **engine: Any) -> Snapshot:
+def node_with(*objects: Image | Volume | Container | Network | Service, **engine: Any) -> Snapshot:
     """The manager with only these objects; ``engine`` changes its info."""
     base = world()
     assert base.engine is not None
     kinds: dict[str, Any] = {
-        f"{kind.__name__.lower()}s": by_id(*(thing for thing in things if isinstance(thing, kind)))
+        f"{kind.__name__.lower()}s": by_id(*(obj for obj in objects if isinstance(obj, kind)))
         for kind in (Image, Volume, Container, Network, Service)
     }
     listed = {(kind, "mgr"): NOW for kind in (Kind.IMAGE, Kind.VOLUME)}
     return replace(base, engine=changed(base.engine, **engine), listed_on=listed, **kinds)
 
 
-def deletes(found: Plan | tuple[FlagError, ...]) -> list[str]:
-    assert isinstance(found, Plan), found
-    return [step.path.split("/", 2)[2] for step in found.steps]
+def deletes(result: Plan | tuple[FlagError, ...]) -> list[str]:
+    assert isinstance(result, Plan), result
+    return [step.path.split("/", 2)[2] for step in result.steps]
 
 
 def with_config(line: str, snapshot: Snapshot, folder: Path, *filters: str) -> Plan | tuple[FlagError, ...]:
     (folder / "config.json").write_text(json.dumps({"pruneFilters": filters}))
-    around = CommandEnvironment(environ={"DOCKER_CONFIG": str(folder)})
-    return asyncio.run(plan(request_of(line), snapshot, StandIn(), env=around))
+    env = CommandEnvironment(environ={"DOCKER_CONFIG": str(folder)})
+    return asyncio.run(plan(request_of(line), snapshot, StandIn(), env=env))
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def with_config(line: str, snapshot: Snapshot, folder: Path, *filters: str) -> P
         ("container prune --filter until=2023-02-30", "failed to parse"),
     ],
 )
-def test_a_filter_that_the_engine_refuses_is_refused(line: str, error: str, tmp_path: Path) -> None:
+def test_invalid_prune_filters_are_refused(line: str, error: str, tmp_path: Path) -> None:
     snapshot = node_with(image(A), Volume(name="v", node_id="mgr"), api_version="1.51")
     refused = with_config(line, snapshot, tmp_path)
     assert isinstance(refused, tuple)
@@ -108,12 +108,12 @@ def test_a_filter_that_the_engine_refuses_is_refused(line: str, error: str, tmp_
 )
 def test_until_is_read_on_the_engines_clock(until: str, engine: dict[str, Any], goes: bool) -> None:
     # GIVEN a container of 2023-11-14T21:13:20Z, an hour ago, and one of unknown age
-    boxes = Container(id="old", node_id="mgr", created=NOW - 3600), Container(id="unknown", node_id="mgr")
-    found = planned(f"container prune --filter until={until}", node_with(*boxes, **engine))
-    assert deletes(found) == (["old"] if goes else [])
+    containers = Container(id="old", node_id="mgr", created=NOW - 3600), Container(id="unknown", node_id="mgr")
+    change_plan = planned(f"container prune --filter until={until}", node_with(*containers, **engine))
+    assert deletes(change_plan) == (["old"] if goes else [])
 
 
-def test_the_filters_of_dockers_configuration_apply(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prune_filters_from_the_docker_config_apply(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     snapshot = node_with(
         Volume(name="kept", node_id="mgr", labels={"keep": "1"}),
         Volume(name="spare", node_id="mgr"),
@@ -121,21 +121,21 @@ def test_the_filters_of_dockers_configuration_apply(tmp_path: Path, monkeypatch:
         Network(id="config", name="config", node_id="mgr", config_only=True),
         Network(id="spare", name="spare", node_id="mgr"),
     )
-    found = with_config("volume prune -a", snapshot, tmp_path, "label!=keep", "no equals sign")
-    assert deletes(found) == ["spare"]
-    assert isinstance(found, Plan)
-    assert "label!=keep" in found.command
-    # AND the line wins over its opposite there
+    result = with_config("volume prune -a", snapshot, tmp_path, "label!=keep", "no equals sign")
+    assert deletes(result) == ["spare"]
+    assert isinstance(result, Plan)
+    assert "label!=keep" in result.command
+    # AND a filter on the command line overrides its negation in the config
     assert deletes(with_config("volume prune -a --filter label=keep", snapshot, tmp_path, "label!=keep")) == ["kept"]
-    # AND one that the engine refuses is named with its file
+    # AND an invalid filter is reported with its file
     refused = with_config("volume prune -a", snapshot, tmp_path, "until=24h")
     assert isinstance(refused, tuple)
     assert str(tmp_path) in refused[0].message
-    # AND networks, also those of :prune, stay by it or because they are config-only
+    # AND networks are kept by the filter or because they are config-only, in :prune too
     assert deletes(with_config("network prune", snapshot, tmp_path, "label!=keep")) == ["spare"]
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
-    box = plan_pruning(snapshot, ["mgr"], now=NOW, allowed=default_matcher(snapshot))
-    assert [goes.network.name for goes in box.unused] == ["spare"]
+    pruning = plan_pruning(snapshot, ["mgr"], now=NOW, allowed=default_matcher(snapshot))
+    assert [unused.network.name for unused in pruning.unused] == ["spare"]
 
 
 @pytest.mark.parametrize(
@@ -161,34 +161,34 @@ def test_only_plain_local_volumes_are_pruned(flags: str, api: str, goes: list[st
         (A[7:19], image(A), False),
     ],
 )
-def test_the_image_of_a_rollback_stays(previous: str, stored: Image, containerd: bool) -> None:
+def test_prune_keeps_the_rollback_image(previous: str, stored: Image, containerd: bool) -> None:
     service = Service(id="s", name="web", image=f"app:2@{C}", previous_image=previous)
     other = image(D, digests=(f"app@{D}",))
-    found = planned("image prune -a", node_with(service, stored, other, containerd_store=containerd))
-    assert deletes(found) == [D if containerd else f"app@{D}"]
-    assert f"Keeps {stored.name}: a rollback of web goes back to it." in found.lines
+    change_plan = planned("image prune -a", node_with(service, stored, other, containerd_store=containerd))
+    assert deletes(change_plan) == [D if containerd else f"app@{D}"]
+    assert f"Keeps {stored.name}: a rollback of web needs it." in change_plan.lines
 
 
-def test_a_base_image_goes_after_its_children_or_keeps_its_name() -> None:
+def test_base_image_is_removed_after_its_children_or_kept() -> None:
     family = image(A, "base:1", size=900 << 20), image(C, "child:1", ancestors=(B, A))
     assert deletes(planned("image prune -a", node_with(*family))) == ["child:1", "base:1"]
-    for box in (
+    for container in (
         Container(id="c", node_id="mgr", image_id=C),
         Container(id="c", node_id="mgr", mounts=(ContainerMount(type="image", name="child:1"),)),
     ):
-        found = planned("image prune -a", node_with(*family, box))
-        assert deletes(found) == []
-        assert "Keeps base:1: it is the base of child:1." in found.lines
+        change_plan = planned("image prune -a", node_with(*family, container))
+        assert deletes(change_plan) == []
+        assert "Keeps base:1: it is the base of child:1." in change_plan.lines
 
 
-def test_the_containerd_store_reads_a_negated_label_its_own_way() -> None:
+def test_containerd_store_treats_negated_labels_differently() -> None:
     images = image(A), image(B, labels={"tier": "web"})
     line = "image prune --filter label!=tier=db"
     assert deletes(planned(line, node_with(*images))) == [A, B]
     assert deletes(planned(line, node_with(*images, containerd_store=True))) == [f"{B}?noprune=1"]
 
 
-def test_intermediate_images_are_ancestors_and_go_with_their_last_child() -> None:
+def test_intermediate_images_are_removed_with_their_last_child() -> None:
     listing = [{"Id": A, "RepoTags": ["base:1"]}, {"Id": B, "ParentId": A}, {"Id": C, "ParentId": B}]
     images = storage.images(json.dumps(listing).encode(), "mgr")
     assert [(image.image_id, image.ancestors) for image in images] == [(A, ()), (C, (B, A))]
@@ -197,19 +197,19 @@ def test_intermediate_images_are_ancestors_and_go_with_their_last_child() -> Non
 
 
 @pytest.mark.parametrize("containerd", [False, True])
-def test_rmi_promises_no_space_where_the_image_stays(containerd: bool) -> None:
-    box = Container(id="c", name="web", node_id="mgr", state="running", image_id=D)
+def test_rmi_frees_no_space_if_the_image_remains(containerd: bool) -> None:
+    container = Container(id="c", name="web", node_id="mgr", state="running", image_id=D)
     images = image(A, "a:1", "b:1"), image(B, "base:1"), image(C, ancestors=(B,)), image(D, "used:1")
-    snapshot = node_with(*images, box, containerd_store=containerd)
+    snapshot = node_with(*images, container, containerd_store=containerd)
     by_id_ = planned(f"rmi {A[7:19]}", snapshot)
-    assert [error.message for error in by_id_.errors] == [f"{A[7:19]} has several names: a:1 and b:1."]
+    assert [error.message for error in by_id_.errors] == [f"{A[7:19]} has multiple references: a:1 and b:1."]
     assert not by_id_.lines
     for line in ("rmi base:1", "rmi --force used:1"):
-        found = planned(line, snapshot)
-        assert not found.errors
-        assert "no space is freed" in found.message
-        assert undo_line(found).startswith("docker tag ")
-    assert "Frees next to no space" in planned(f"rmi {C}", snapshot).message
+        change_plan = planned(line, snapshot)
+        assert not change_plan.errors
+        assert "no space is freed" in change_plan.message
+        assert undo_line(change_plan).startswith("docker tag ")
+    assert "Frees almost no space" in planned(f"rmi {C}", snapshot).message
     assert "Frees at most 100 MiB" in planned(f"rmi --force {A}", snapshot).message
 
 
@@ -222,24 +222,24 @@ def test_rmi_promises_no_space_where_the_image_stays(containerd: bool) -> None:
         (image(A, "alias:1", "app:1", digests=(f"app@{B}",)), "docker pull app:1"),
     ],
 )
-def test_a_pull_is_the_undo_only_on_evidence(stored: Image, undo: str) -> None:
+def test_undo_is_a_pull_only_for_registry_images(stored: Image, undo: str) -> None:
     snapshot = node_with(stored, containerd_store=stored.digests[0].endswith(A))
-    found = planned(f"rmi --force {A}", snapshot)
-    assert undo_line(found) == undo
-    assert can_be_pulled(stored, snapshot) == bool(undo) == ("may be in no registry" not in found.message)
+    change_plan = planned(f"rmi --force {A}", snapshot)
+    assert undo_line(change_plan) == undo
+    assert can_be_pulled(stored, snapshot) == bool(undo) == ("may not be in any registry" not in change_plan.message)
 
 
 @pytest.mark.parametrize(
     ("path", "current", "problem"),
     [
         ("/volumes/v", {"Driver": "local", "CreatedAt": "1970-01-01T00:00:05Z"}, ""),
-        ("/volumes/v", {"Driver": "local", "CreatedAt": "1970-01-01T00:00:06Z"}, "was created again"),
+        ("/volumes/v", {"Driver": "local", "CreatedAt": "1970-01-01T00:00:06Z"}, "was recreated"),
         ("/volumes/new?force=1", {"Driver": "local"}, "was created after the plan"),
         ("/volumes/v", TimedOut("No answer."), "could not be checked again"),
         ("/images/a:1", {"Id": A, "RepoTags": ["a:1", "b:1"]}, ""),
-        ("/images/a:1", {"Id": B, "RepoTags": ["a:1"]}, "names another image"),
-        ("/images/a:1", {"Id": A, "RepoTags": ["a:1"]}, "has other tags"),
-        (f"/images/{B}", {"Id": B, "RepoTags": ["rescued:1"]}, "has other tags"),
+        ("/images/a:1", {"Id": B, "RepoTags": ["a:1"]}, "refers to a different image"),
+        ("/images/a:1", {"Id": A, "RepoTags": ["a:1"]}, "has different tags"),
+        (f"/images/{B}", {"Id": B, "RepoTags": ["rescued:1"]}, "has different tags"),
     ],
 )
 async def test_a_name_is_checked_again_before_it_is_removed(path: str, current: Any, problem: str) -> None:
@@ -254,14 +254,14 @@ async def test_a_name_is_checked_again_before_it_is_removed(path: str, current: 
     assert len(engine.sent) == (0 if problem else 1)
 
 
-def test_a_row_with_a_tag_and_its_pinned_twin_is_removed_once() -> None:
+def test_tag_and_its_pinned_form_are_removed_once() -> None:
     stored = image(A, "app:1", f"app:1@{A}")
     assert removal_lines([Key(Kind.IMAGE, stored.id)], node_with(stored, containerd_store=True)) == (
         "docker image rm app:1",
     )
 
 
-def test_no_undo_removes_an_image_that_was_there_before() -> None:
+def test_undo_never_removes_an_existing_image() -> None:
     snapshot = node_with(image(A), image(B, digests=(f"app@{C}",)))
     assert not undo_line(planned(f"tag {A} rescued:1", snapshot))
     assert not undo_line(planned("pull app:1", snapshot))
@@ -274,14 +274,14 @@ def with_platforms(line: str, snapshot: Snapshot, *present: str) -> Plan:
     not_pulled = {"Available": False, "ImageData": {"Platform": {"os": "linux", "architecture": "s390x"}}}
     engine = Scripted()
     engine.reads["/"] = {"Manifests": [*manifests, not_pulled, {"Available": True, "Kind": "attestation"}]}
-    found = asyncio.run(plan(request_of(line), snapshot, engine, env=CommandEnvironment(environ={})))
-    assert isinstance(found, Plan)
-    return found
+    result = asyncio.run(plan(request_of(line), snapshot, engine, env=CommandEnvironment(environ={})))
+    assert isinstance(result, Plan)
+    return result
 
 
-def test_rmi_of_a_platform_is_planned_by_what_the_image_has() -> None:
-    box = Container(id="c", name="web", node_id="mgr", state="running", image_id=A)
-    snapshot = node_with(image(A, "app:1"), box, containerd_store=True)
+def test_rmi_platform_checks_the_available_platforms() -> None:
+    container = Container(id="c", name="web", node_id="mgr", state="running", image_id=A)
+    snapshot = node_with(image(A, "app:1"), container, containerd_store=True)
     (error,) = with_platforms("rmi -f --platform amd64,s390x app:1", snapshot, "amd64/").errors
     assert (error.message, error.instead) == ("app:1 has no content for s390x.", "it has linux/amd64")
     assert with_platforms("rmi -f --platform arm app:1", snapshot, "arm/v7").cautions[:2] == (
@@ -293,26 +293,28 @@ def test_rmi_of_a_platform_is_planned_by_what_the_image_has() -> None:
 
 def test_rmi_of_a_platform_keeps_the_names() -> None:
     snapshot = node_with(image(A, "app:1"), containerd_store=True)
-    found = with_platforms("rmi -f --platform linux/aarch64/8,armel app:1", snapshot, "arm64/", "arm/v6", "amd64/")
-    assert not found.cautions
-    assert [unquote(path) for path in deletes(found)] == [
+    change_plan = with_platforms(
+        "rmi -f --platform linux/aarch64/8,armel app:1", snapshot, "arm64/", "arm/v6", "amd64/"
+    )
+    assert not change_plan.cautions
+    assert [unquote(path) for path in deletes(change_plan)] == [
         'app:1?force=1&platforms={"architecture":"arm64","os":"linux","variant":"v8"}'
         '&platforms={"architecture":"arm","os":"linux","variant":"v6"}'
     ]
-    assert "The names stay." in found.message
-    assert not found.errors
+    assert "The names are kept." in change_plan.message
+    assert not change_plan.errors
     assert with_platforms("rmi --platform linux/amd64 app:1", snapshot, "amd64/").errors[0].instead == "add --force"
     assert planned("rmi --platform linux/amd64,linux/arm app:1", node_with(image(A, "app:1"))).errors
 
 
 def labelled(**labels: str) -> Snapshot:
     """One unused object of each kind with these labels, named ``kept``, and one without, named ``spare``."""
-    things: list[Image | Volume | Container | Network] = []
+    objects: list[Image | Volume | Container | Network] = []
     for name, id, own in (("kept", A, labels), ("spare", B, {})):
         fields: dict[str, Any] = {"name": name, "node_id": "mgr", "labels": own}
-        things += [Volume(**fields), Network(id=name, **fields), Container(id=name, **fields)]
-        things.append(image(id, f"{name}:1", labels=own))
-    snapshot = node_with(*things, api_version="1.51")
+        objects += [Volume(**fields), Network(id=name, **fields), Container(id=name, **fields)]
+        objects.append(image(id, f"{name}:1", labels=own))
+    snapshot = node_with(*objects, api_version="1.51")
     return replace(snapshot, listed=dict.fromkeys(Kind, NOW))
 
 
@@ -336,16 +338,16 @@ def test_a_label_on_another_node_keeps_nothing_here() -> None:
     assert planned("volume prune --filter label!=keep", snapshot).all_warnings
 
 
-def test_a_filter_that_keeps_unlabelled_images_is_not_said_to_keep_nothing() -> None:
-    found = planned("image prune --filter label!=a=b", node_with(image(A), containerd_store=True))
-    assert found.all_warnings == ("No image here has the label a=b; check its spelling.",)
+def test_filter_that_keeps_unlabelled_images_has_a_shorter_warning() -> None:
+    change_plan = planned("image prune --filter label!=a=b", node_with(image(A), containerd_store=True))
+    assert change_plan.all_warnings == ("No image here has the label a=b; check its spelling.",)
 
 
-def test_builder_prune_says_what_it_takes() -> None:
+def test_builder_prune_describes_what_it_removes() -> None:
     assert planned("builder prune").lines[0].startswith("Removes build cache that no build or image uses.")
-    found = planned("builder prune -a --filter until=1h --filter label!=keep")
-    assert "all build cache that no build uses, if it matches until=1h." in found.message
-    assert "keep nothing" in found.all_warnings[0]
+    change_plan = planned("builder prune -a --filter until=1h --filter label!=keep")
+    assert "all build cache that no build uses, if it matches until=1h." in change_plan.message
+    assert "protect nothing" in change_plan.all_warnings[0]
     for version, refused in (("1.41", True), ("1.51", False)):
         dated = preview(request_of("builder prune --filter until=2020-01-01"), node_with(api_version=version))
         assert bool(dated.errors) is refused
@@ -358,32 +360,32 @@ def configure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str]
 
 
 @pytest.mark.parametrize("line", PRUNES)
-def test_the_preview_announces_no_more_than_the_plan(line: str, configure: Callable[[str], object]) -> None:
+def test_preview_lists_no_more_than_the_plan(line: str, configure: Callable[[str], object]) -> None:
     snapshot = labelled(keep="yes")
     configure("label!=keep")
     text = preview_line(f"docker {line}", snapshot).text
     assert ("Removes spare" in text, "Removes kept" in text) == (True, False)
     # AND it does not guess for another node, or without the containers
-    assert preview_line(f"docker -H ssh://w1 {line}", snapshot).text.startswith("The engine is asked first")
-    assert preview_line(f"docker {line}", replace(snapshot, listed={})).text.startswith("The engine is asked first")
+    assert preview_line(f"docker -H ssh://w1 {line}", snapshot).text.startswith("The plan needs a query")
+    assert preview_line(f"docker {line}", replace(snapshot, listed={})).text.startswith("The plan needs a query")
     configure("lable!=keep")
     assert preview_line(f"docker {line}", snapshot).invalid
 
 
-def test_marked_rows_stay_where_the_prune_command_keeps_them(configure: Callable[[str], object]) -> None:
-    things = image(A, created=1.0), image(B, labels={"tier": "web"}), Volume(name="v", node_id="mgr", created=1.0)
-    classic, containerd = node_with(*things), node_with(*things, containerd_store=True)
+def test_marked_rows_respect_the_configured_prune_filters(configure: Callable[[str], object]) -> None:
+    objects = image(A, created=1.0), image(B, labels={"tier": "web"}), Volume(name="v", node_id="mgr", created=1.0)
+    classic, containerd = node_with(*objects), node_with(*objects, containerd_store=True)
     configure("label!=tier=db")
-    assert prunable(things, classic) == list(things)
-    assert prunable(things, containerd) == list(things[1:])
+    assert prunable(objects, classic) == list(objects)
+    assert prunable(objects, containerd) == list(objects[1:])
     configure("until=1h")
-    assert prunable(things[:2], classic) == [things[0]]
-    assert preview_line("docker image prune -a", containerd).text.startswith("The engine is asked first")
-    for thing in things[1:]:
+    assert prunable(objects[:2], classic) == [objects[0]]
+    assert preview_line("docker image prune -a", containerd).text.startswith("The plan needs a query")
+    for obj in objects[1:]:
         with pytest.raises(BadCommand):
-            prunable([thing], containerd)
+            prunable([obj], containerd)
 
 
 def test_a_container_without_a_status_text_is_described_by_its_state() -> None:
-    box = Container(id="c", name="old", node_id="mgr", image="app:1", state="exited")
-    assert planned("container prune", node_with(box)).lines == ("Removes old (app:1), exited.",)
+    container = Container(id="c", name="old", node_id="mgr", image="app:1", state="exited")
+    assert planned("container prune", node_with(container)).lines == ("Removes old (app:1), exited.",)

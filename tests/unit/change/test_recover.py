@@ -1,4 +1,4 @@
-"""Recovery tells the writes of an interrupted change from those of other people, on the simulated engine."""
+"""Recovery distinguishes the writes of an interrupted change from other people's, on the simulated engine."""
 
 from __future__ import annotations
 
@@ -16,167 +16,177 @@ from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import StepState, abandoned, folder_of
 from backends.change.steps import ApiCall, ParsedPath
 from backends.model import Kind
-from tests.contract.test_changer_contract import Desk, desk
-from tests.contract.test_recover import Interruption, _made, _planned, _request, _unfinished
+from tests.contract.test_changer_contract import ChangerHarness, harness
+from tests.contract.test_recover import Interruption, _execute, _planned, _request, _unfinished
 
-__all__ = ["desk"]
+__all__ = ["harness"]
 Patch = pytest.MonkeyPatch
 LOCAL = "docker -H ssh://manager-1"
 
 
-async def plan(desk: Desk, *lines: str) -> Batch:
+async def plan(harness: ChangerHarness, *lines: str) -> Batch:
     lines = tuple(f"{LOCAL} {line}" if line.startswith(("volume", "image")) else line for line in lines)
-    batch = await prepare_all(desk.changer, [_request(line) for line in lines], expected=())
+    batch = await prepare_all(harness.changer, [_request(line) for line in lines], expected=())
     assert isinstance(batch, Batch), batch
     return batch
 
 
-async def run(desk: Desk, *lines: str) -> None:
+async def run(harness: ChangerHarness, *lines: str) -> None:
     for line in lines:
-        outcome = await desk.changer.submit((await plan(desk, line)).parts[0][1])
+        outcome = await harness.changer.submit((await plan(harness, line)).parts[0][1])
         assert outcome.done, outcome.message
     # Rollouts are watched in the cluster's snapshot, which follows a moment later.
-    listed = {service.id for service in await desk.changer.engine.list(Kind.SERVICE)}
+    listed = {service.id for service in await harness.changer.engine.list(Kind.SERVICE)}
     async with asyncio.timeout(60):
-        while not listed <= desk.cluster.snapshot.services.keys():
+        while not listed <= harness.cluster.snapshot.services.keys():
             await asyncio.sleep(0.01)
 
 
-async def kill(desk: Desk, patch: Patch, number: int, *lines: str, arrives: bool = False) -> None:
-    batch = await plan(desk, *lines)
+async def kill(harness: ChangerHarness, patch: Patch, number: int, *lines: str, arrives: bool = False) -> None:
+    batch = await plan(harness, *lines)
     # Planning a deploy posts too, so writes are counted from here.
-    await Interruption(desk, patch, number, arrives=arrives).kill(batch.apply(lambda _: None))
+    await Interruption(harness, patch, number, arrives=arrives).kill(batch.apply(lambda _: None))
 
 
-def deploy(desk: Desk, version: str) -> str:
+def deploy(harness: ChangerHarness, version: str) -> str:
     if shutil.which("docker") is None:
         pytest.skip("needs the docker CLI")
     service = {"image": "nginx", "environment": {"V": version}, "deploy": {"replicas": 0}}
-    file = desk.path.with_name("stack.yml")
+    file = harness.path.with_name("stack.yml")
     file.write_text(json.dumps({"version": "3.8", "services": dict.fromkeys("abc", service)}))
     return f"stack deploy --detach --resolve-image never -c {file} s"
 
 
-def env(desk: Desk, name: str) -> list[str]:
-    return sorted(desk.spec(name)["TaskTemplate"]["ContainerSpec"].get("Env") or ())
+def env(harness: ChangerHarness, name: str) -> list[str]:
+    return sorted(harness.spec(name)["TaskTemplate"]["ContainerSpec"].get("Env") or ())
 
 
-async def problem(desk: Desk, *, undo: bool) -> str:
-    request = (await _unfinished(desk)).request(undo=undo)
+async def problem(harness: ChangerHarness, *, undo: bool) -> str:
+    request = (await _unfinished(harness)).request(undo=undo)
     assert not isinstance(request, str), request
-    errors = await prepare_recovery(desk.changer, request)
+    errors = await prepare_recovery(harness.changer, request)
     assert isinstance(errors, tuple)
     return errors[0].message
 
 
-async def undo_lines(desk: Desk) -> list[str]:
-    return [command.line for command in (await _unfinished(desk)).commands(undo=True)[0]]
+async def undo_lines(harness: ChangerHarness) -> list[str]:
+    return [command.line for command in (await _unfinished(harness)).commands(undo=True)[0]]
 
 
-async def volumes(desk: Desk) -> set[str]:
-    response: Any = await desk.cluster.engine.call("GET", "/volumes")
+async def volumes(harness: ChangerHarness) -> set[str]:
+    response: Any = await harness.cluster.engine.call("GET", "/volumes")
     return {volume["Name"] for volume in response["Volumes"]}
 
 
 @pytest.mark.parametrize("theirs", ["s_b", "s_c"], ids=["in flight", "never sent"])
-async def test_undo_keeps_the_update_of_a_colleague(desk: Desk, monkeypatch: Patch, theirs: str) -> None:
-    await run(desk, deploy(desk, "1"))
-    await kill(desk, monkeypatch, 2, deploy(desk, "2"))
-    (record,), _ = abandoned(folder_of(desk.changer.journal))
+async def test_undo_keeps_the_update_of_a_colleague(harness: ChangerHarness, monkeypatch: Patch, theirs: str) -> None:
+    await run(harness, deploy(harness, "1"))
+    await kill(harness, monkeypatch, 2, deploy(harness, "2"))
+    (record,), _ = abandoned(folder_of(harness.changer.journal))
     assert [step.state for step in record.steps] == [StepState.DONE, StepState.SENT, StepState.PENDING]
-    await run(desk, f"service update -d --env-add THEIRS=1 {theirs}")
-    assert f"somebody else has changed in {theirs} since" in str((await _planned(desk, undo=False)).whole.plan.cautions)
-    assert (await _made(await _planned(desk, undo=True))).ok
-    assert (env(desk, "s_a"), env(desk, theirs)) == (["V=1"], ["THEIRS=1", "V=1"])
+    await run(harness, f"service update -d --env-add THEIRS=1 {theirs}")
+    assert f"someone else has changed in {theirs} since" in str(
+        (await _planned(harness, undo=False)).whole.plan.cautions
+    )
+    assert (await _execute(await _planned(harness, undo=True))).ok
+    assert (env(harness, "s_a"), env(harness, theirs)) == (["V=1"], ["THEIRS=1", "V=1"])
 
 
-async def test_finish_refuses_a_deploy_whose_variables_have_changed(desk: Desk, monkeypatch: Patch) -> None:
+async def test_finish_refuses_a_deploy_whose_variables_have_changed(
+    harness: ChangerHarness, monkeypatch: Patch
+) -> None:
     monkeypatch.setenv("V", "3")
-    await kill(desk, monkeypatch, 3, deploy(desk, "${V}"))
-    await _planned(desk, undo=False)
+    await kill(harness, monkeypatch, 3, deploy(harness, "${V}"))
+    await _planned(harness, undo=False)
     monkeypatch.delenv("V")
-    assert "another spec than was planned: the variables" in await problem(desk, undo=False)
+    assert "a different spec than planned: the variables" in await problem(harness, undo=False)
 
 
-async def test_an_update_that_arrived_is_recognised(desk: Desk, monkeypatch: Patch) -> None:
-    await run(desk, deploy(desk, "1"))
-    await kill(desk, monkeypatch, 2, deploy(desk, "2"), arrives=True)
-    assert "somebody else" not in str((await _planned(desk, undo=False)).whole.plan.cautions)
-    assert await undo_lines(desk) == ["docker service rollback s_b", "docker service rollback s_a"]
+async def test_an_update_that_arrived_is_recognised(harness: ChangerHarness, monkeypatch: Patch) -> None:
+    await run(harness, deploy(harness, "1"))
+    await kill(harness, monkeypatch, 2, deploy(harness, "2"), arrives=True)
+    assert "someone else" not in str((await _planned(harness, undo=False)).whole.plan.cautions)
+    assert await undo_lines(harness) == ["docker service rollback s_b", "docker service rollback s_a"]
 
 
-async def test_undo_keeps_an_update_that_followed_a_rollback_of_ours(desk: Desk, monkeypatch: Patch) -> None:
-    await run(desk, deploy(desk, "1"))
-    await kill(desk, monkeypatch, 2, deploy(desk, "2"))
-    await run(desk, "service rollback -d s_a", "service update -d --env-add THEIRS=1 s_a")
-    assert "changed again since" in await problem(desk, undo=True)
+async def test_undo_keeps_an_update_made_after_our_rollback(harness: ChangerHarness, monkeypatch: Patch) -> None:
+    await run(harness, deploy(harness, "1"))
+    await kill(harness, monkeypatch, 2, deploy(harness, "2"))
+    await run(harness, "service rollback -d s_a", "service update -d --env-add THEIRS=1 s_a")
+    assert "changed again since" in await problem(harness, undo=True)
 
 
 @pytest.mark.parametrize("theirs", ["s_b", "s_c"], ids=["in flight", "never sent"])
-async def test_a_service_of_the_same_name_is_not_adopted(desk: Desk, monkeypatch: Patch, theirs: str) -> None:
-    await kill(desk, monkeypatch, 3, deploy(desk, "1"))
-    await run(desk, f"service create -d --replicas 0 --name {theirs} nginx")
-    assert await undo_lines(desk) == ["docker service rm s_a", "docker network rm s_default"]
+async def test_a_service_of_the_same_name_is_not_adopted(
+    harness: ChangerHarness, monkeypatch: Patch, theirs: str
+) -> None:
+    await kill(harness, monkeypatch, 3, deploy(harness, "1"))
+    await run(harness, f"service create -d --replicas 0 --name {theirs} nginx")
+    assert await undo_lines(harness) == ["docker service rm s_a", "docker network rm s_default"]
 
 
 @pytest.mark.parametrize(("age", "ours"), [(0, True), (600, False)])
 async def test_an_equal_object_is_ours_only_if_created_in_time(
-    desk: Desk, monkeypatch: Patch, age: int, ours: bool
+    harness: ChangerHarness, monkeypatch: Patch, age: int, ours: bool
 ) -> None:
-    desk.changer = replace(desk.changer, now=lambda: time.time() - age)
-    await kill(desk, monkeypatch, 1, "volume create a", "volume create b")
-    await run(desk, "volume create a")
-    assert await undo_lines(desk) == ([f"{LOCAL} volume rm a"] if ours else [])
+    harness.changer = replace(harness.changer, now=lambda: time.time() - age)
+    await kill(harness, monkeypatch, 1, "volume create a", "volume create b")
+    await run(harness, "volume create a")
+    assert await undo_lines(harness) == ([f"{LOCAL} volume rm a"] if ours else [])
 
 
 @pytest.mark.parametrize("changed", [False, True])
-async def test_finish_rolls_back_only_the_planned_version(desk: Desk, monkeypatch: Patch, changed: bool) -> None:
-    await run(desk, deploy(desk, "1"))
-    await run(desk, deploy(desk, "2"))
-    await kill(desk, monkeypatch, 1, "service rollback -d s_a", "service rollback -d s_b", arrives=True)
+async def test_finish_rolls_back_only_the_planned_version(
+    harness: ChangerHarness, monkeypatch: Patch, changed: bool
+) -> None:
+    await run(harness, deploy(harness, "1"))
+    await run(harness, deploy(harness, "2"))
+    await kill(harness, monkeypatch, 1, "service rollback -d s_a", "service rollback -d s_b", arrives=True)
     if changed:
-        await run(desk, "service update -d --env-add THEIRS=1 s_b")
-        assert "changed again since" in await problem(desk, undo=False)
+        await run(harness, "service update -d --env-add THEIRS=1 s_b")
+        assert "changed again since" in await problem(harness, undo=False)
     else:
-        assert (await _made(await _planned(desk, undo=False))).ok
-        assert env(desk, "s_a") == env(desk, "s_b") == ["V=1"]
+        assert (await _execute(await _planned(harness, undo=False))).ok
+        assert env(harness, "s_a") == env(harness, "s_b") == ["V=1"]
 
 
 @pytest.mark.parametrize("name", ["a", "b"], ids=["in flight", "never sent"])
-async def test_finish_keeps_a_volume_that_was_created_again(desk: Desk, monkeypatch: Patch, name: str) -> None:
-    await run(desk, *(f"volume create {name}" for name in "abc"))
-    await kill(desk, monkeypatch, 1, "volume rm a b c", arrives=True)
-    await run(desk, *(["volume rm b"] if name == "b" else []), f"volume create --label new=1 {name}")
-    end = await _made(await _planned(desk, undo=False))
+async def test_finish_keeps_a_volume_that_was_created_again(
+    harness: ChangerHarness, monkeypatch: Patch, name: str
+) -> None:
+    await run(harness, *(f"volume create {name}" for name in "abc"))
+    await kill(harness, monkeypatch, 1, "volume rm a b c", arrives=True)
+    await run(harness, *(["volume rm b"] if name == "b" else []), f"volume create --label new=1 {name}")
+    end = await _execute(await _planned(harness, undo=False))
     assert end.ok
     assert f"except: remove volume {name}" in end.text
-    assert await volumes(desk) & {*"abc"} == {name}
+    assert await volumes(harness) & {*"abc"} == {name}
 
 
-async def test_undo_keeps_a_volume_that_was_created_again(desk: Desk, monkeypatch: Patch) -> None:
-    await kill(desk, monkeypatch, 2, "volume create a", "volume create b")
-    await _planned(desk, undo=True)
-    await run(desk, "volume rm a", "volume create --label new=1 a")
-    assert "not an object of the interrupted change" in await problem(desk, undo=True)
+async def test_undo_keeps_a_volume_that_was_created_again(harness: ChangerHarness, monkeypatch: Patch) -> None:
+    await kill(harness, monkeypatch, 2, "volume create a", "volume create b")
+    await _planned(harness, undo=True)
+    await run(harness, "volume rm a", "volume create --label new=1 a")
+    assert "not part of the interrupted change" in await problem(harness, undo=True)
 
 
-async def test_finish_keeps_a_name_that_moved_to_another_image(desk: Desk, monkeypatch: Patch) -> None:
-    images: Any = await desk.cluster.engine.call("GET", "/images/json")
+async def test_finish_keeps_a_name_that_moved_to_another_image(harness: ChangerHarness, monkeypatch: Patch) -> None:
+    images: Any = await harness.cluster.engine.call("GET", "/images/json")
     old, new = (image["Id"] for image in images[:2])
-    await run(desk, *(f"image tag {old} team/app:{tag}" for tag in "abc"))
-    await kill(desk, monkeypatch, 1, "image rm team/app:a team/app:b team/app:c", arrives=True)
-    await run(desk, f"image tag {new} team/app:b")
-    assert (await _made(await _planned(desk, undo=False))).ok
-    listed = json.dumps(await desk.cluster.engine.call("GET", "/images/json"))
+    await run(harness, *(f"image tag {old} team/app:{tag}" for tag in "abc"))
+    await kill(harness, monkeypatch, 1, "image rm team/app:a team/app:b team/app:c", arrives=True)
+    await run(harness, f"image tag {new} team/app:b")
+    assert (await _execute(await _planned(harness, undo=False))).ok
+    listed = json.dumps(await harness.cluster.engine.call("GET", "/images/json"))
     assert [tag for tag in "abc" if f"team/app:{tag}" in listed] == ["b"]
 
 
-async def test_finish_of_a_stack_removal_keeps_a_later_deploy(desk: Desk, monkeypatch: Patch) -> None:
-    await run(desk, deploy(desk, "1"))
-    await kill(desk, monkeypatch, 2, "stack rm s")
-    await _planned(desk, undo=False)
-    await run(desk, deploy(desk, "1"))
-    assert "not an object of the interrupted change" in await problem(desk, undo=False)
+async def test_finish_of_a_stack_removal_keeps_a_later_deploy(harness: ChangerHarness, monkeypatch: Patch) -> None:
+    await run(harness, deploy(harness, "1"))
+    await kill(harness, monkeypatch, 2, "stack rm s")
+    await _planned(harness, undo=False)
+    await run(harness, deploy(harness, "1"))
+    assert "not part of the interrupted change" in await problem(harness, undo=False)
 
 
 @pytest.mark.parametrize(
@@ -190,5 +200,5 @@ async def test_finish_of_a_stack_removal_keeps_a_later_deploy(desk: Desk, monkey
         ("DELETE", "/volumes/a%20b", ("volumes", "a b", "remove", {})),
     ],
 )
-def test_the_path_of_a_write_is_parsed(method: str, path: str, expected: tuple[str, str, str, dict[str, str]]) -> None:
+def test_write_path_is_parsed(method: str, path: str, expected: tuple[str, str, str, dict[str, str]]) -> None:
     assert ApiCall(method, path).parsed == ParsedPath(*expected)

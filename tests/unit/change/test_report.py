@@ -1,4 +1,4 @@
-"""Results of changes are told in the past tense, with their number."""
+"""Results of changes are reported in the past tense, with their duration."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.journal import Ending
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.report import build_result, subject
+from backends.change.run.report import build_result, target_label
 from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.change.steps import Compiled, SpecChange
 
@@ -29,7 +29,7 @@ CONVERGED = Convergence(ConvergenceState.CONVERGED, "web converged.", took=4.2)
 
 
 @pytest.mark.parametrize(
-    ("line", "sentence"),
+    ("line", "message"),
     [
         ("service update --image web:2@sha256:aa web", "web updated to web:2 in 4 s"),
         ("service update --force web", "web restarted in 4 s"),
@@ -41,70 +41,64 @@ CONVERGED = Convergence(ConvergenceState.CONVERGED, "web converged.", took=4.2)
         ("node promote w1 w2", "w1 and w2 promoted in 4 s"),
     ],
 )
-def test_what_converged(line: str, sentence: str) -> None:
-    # WHEN a change has come to its end
+def test_converged_change_message(line: str, message: str) -> None:
     compiled = _compiled(line)
     end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (CONVERGED,))
-    # THEN
-    assert (end.ending, end.message, end.ok) == (Ending.DONE, sentence, True)
+    assert (end.ending, end.message, end.ok) == (Ending.DONE, message, True)
 
 
 @pytest.mark.parametrize(
-    ("line", "sentence"),
+    ("line", "message"),
     [
         ("service rm web", "web removed"),
         ("service scale -d web=5", "web scaled from 3 to 5"),
         ("network connect app box", "box connected to app"),
         ("network disconnect app box", "box disconnected from app"),
-        ("swarm init", "swarm started"),
+        ("swarm init", "swarm initialized"),
         ("swarm join-token --rotate worker", "swarm has a new join token"),
         ("secret rm a", "a removed"),
     ],
 )
-def test_what_nobody_waits_for(line: str, sentence: str) -> None:
-    # THEN it is done when the engine has taken it
+def test_unwatched_change_message(line: str, message: str) -> None:
     compiled = _compiled(line, SpecChange("service", "s", "web", 1, _replicas(3), _replicas(5)))
     end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."))
-    assert (end.ending, end.message) == (Ending.DONE, sentence)
+    assert (end.ending, end.message) == (Ending.DONE, message)
 
 
-def test_what_fails_is_told_as_it_was_seen() -> None:
+def test_failed_rollout_reports_reason_and_hint() -> None:
     # GIVEN a rollout that paused
     image = [{"TaskTemplate": {"ContainerSpec": {"Image": name}}} for name in ("shop", "nosuch")]
     compiled = _compiled("service update --image nosuch web", SpecChange("service", "s", "web", 1, *image))
     paused = Convergence(ConvergenceState.PAUSED, "The update of web paused. No such image: nosuch", took=9.0)
     end = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (paused,))
-    # THEN with its reason and what helps
     assert (end.ending, end.ok, end.seconds) == (Ending.FAILING, False, 9.0)
     assert end.message == paused.message
     assert "rollback" in end.hint
 
 
-def test_what_was_left_running_is_no_end() -> None:
-    # GIVEN a change that was taken, and left
+def test_detached_change_is_only_accepted() -> None:
+    # GIVEN an accepted change that is still converging
     compiled = _compiled("service scale web=5", SpecChange("service", "s", "web", 1, _replicas(3), _replicas(5)))
     end = build_result(
         compiled,
         Outcome(compiled.request, OutcomeState.DONE, "Done."),
         (Convergence(ConvergenceState.WORKING, "3 of 5"),),
     )
-    # THEN
     assert (end.ending, end.message) == (Ending.ACCEPTED, "web scaled from 3 to 5; it continues in the background")
 
 
-def test_what_is_not_known_says_where_to_look() -> None:
-    # GIVEN an answer that was lost, and an engine that was lost while it was watched
+def test_lost_response_or_engine_gives_an_unknown_result() -> None:
+    # GIVEN a lost response, and a connection that was lost during the watch
     compiled = _compiled("service update --force web")
     lost = build_result(compiled, Outcome(compiled.request, OutcomeState.UNKNOWN, "No answer.", hint="Look at it."))
-    silent = Convergence(ConvergenceState.LOST, "Its progress is unknown: no answer.")
-    gone = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (silent,))
-    # THEN neither is an end
+    unreachable = Convergence(ConvergenceState.LOST, "Its progress is unknown: no answer.")
+    gone = build_result(compiled, Outcome(compiled.request, OutcomeState.DONE, "Done."), (unreachable,))
+    # THEN both results are unknown
     assert (lost.ending, lost.message, lost.hint) == (Ending.UNKNOWN, "web: No answer.", "Look at it.")
     assert (gone.ending, gone.ok) == (Ending.UNKNOWN, False)
     assert gone.message.startswith("web restarted. Its progress is unknown")
 
 
-def test_what_it_is_about() -> None:
-    # THEN
-    assert subject(_compiled("service scale a=1 b=2").request) == "service a and b"
-    assert subject(_compiled("node update --availability pause w1").request) == "node w1"
+def test_subject_names_the_changed_objects() -> None:
+    assert target_label(_compiled("service scale a=1 b=2").request) == "service a and b"
+    assert target_label(_compiled("node update --availability pause w1").request) == "node w1"

@@ -1,4 +1,4 @@
-"""Every recorded line of the docker CLI gives the requests that the docker CLI made of it."""
+"""Every recorded command line compiles to the requests that the docker CLI sent for it."""
 
 from __future__ import annotations
 
@@ -9,15 +9,14 @@ from typing import Any
 import pytest
 
 from backends.change.steps import Compiled
-from tests.unit.change.support import StandIn, as_cli_29, compiled, recordings, surroundings, unordered
+from tests.unit.change.support import StandIn, as_cli_29, command_environment, compiled, recordings, unordered
 
 GIVEN = recordings("cli-requests")
 OWN = recordings("cli-recorded")
 
 
 def _as_29(row: dict[str, Any]) -> Any:
-    """The body of a row of CLI 20.10.24 or 28.2.2 as 29 writes it: fields that the older CLI does not know yet, or
-    always sends."""
+    """Converts a body recorded with CLI 20.10.24 or 28.2.2 to what CLI 29 would send."""
     body = unordered(as_cli_29(row["body"]))
     if row["cli"] != "20.10.24" or not isinstance(body, dict):
         return body
@@ -38,7 +37,7 @@ def _name(row: dict[str, Any]) -> str:
 
 
 @pytest.mark.parametrize("row", GIVEN[1:], ids=_name)
-def test_a_given_row(row: dict[str, Any]) -> None:
+def test_requests_match_the_cli_requests_recording(row: dict[str, Any]) -> None:
     # GIVEN the state in which the row was recorded
     version = re.search(r"version=(\d+)", row["path"] or "")
     stand_in = StandIn(
@@ -49,26 +48,26 @@ def test_a_given_row(row: dict[str, Any]) -> None:
         autolock=row["argv"][1:3] == ["swarm", "unlock-key"],
         role="manager" if row["argv"][1:3] == ["node", "demote"] else "worker",
     )
-    # WHEN the same words are compiled
-    found = compiled(row["argv"], stand_in, surroundings(GIVEN[0]["files"], row["api"]))
-    # THEN the same is asked and sent, or refused in the same words
+    # WHEN the same argv is compiled
+    result = compiled(row["argv"], stand_in, command_environment(GIVEN[0]["files"], row["api"]))
+    # THEN the reads and writes are the same, or the error is
     if row["method"] is None and row["exit"]:
         if row["cli"] == "20.10.24" and row["error"].startswith("unknown flag"):
             return  # the older CLI does not know the flag: there is nothing to compare
-        assert not isinstance(found, Compiled)
+        assert not isinstance(result, Compiled)
         if row["cli"] != "20.10.24":
-            assert row["error"].startswith(found[0].message)
+            assert row["error"].startswith(result[0].message)
         return
-    assert isinstance(found, Compiled)
-    writes = [(step.method, step.path, unordered(step.body)) for step in found.writes]
-    reads = [f"GET {step.path}" for step in found.steps if step.reads]
+    assert isinstance(result, Compiled)
+    writes = [(step.method, step.path, unordered(step.body)) for step in result.writes]
+    reads = [f"GET {step.path}" for step in result.steps if step.reads]
     assert writes == ([(row["method"], row["path"], _as_29(row))] if row["method"] else [])
     # Requests after the write only fetch the output.
     assert reads == (row.get("reads") or [])[: len(reads)]
 
 
 @pytest.mark.parametrize("row", OWN[1:], ids=_name)
-def test_a_row_of_our_own_recording(row: dict[str, Any]) -> None:
+def test_requests_match_the_cli_recorded_recording(row: dict[str, Any]) -> None:
     # GIVEN a line recorded in a known state, right or wrong
     before = OWN[0]["befores"][row["before"]] if "before" in row else None
     stand_in = StandIn(
@@ -80,14 +79,14 @@ def test_a_row_of_our_own_recording(row: dict[str, Any]) -> None:
         trust_root="PEM",
     )
     # WHEN it is compiled
-    found = compiled(row["argv"], stand_in, surroundings(OWN[0]["files"], row["api"]))
+    result = compiled(row["argv"], stand_in, command_environment(OWN[0]["files"], row["api"]))
     # THEN it sends what the CLI sent
-    if isinstance(found, Compiled):
+    if isinstance(result, Compiled):
         assert "error" not in row
-        assert [[s.method, s.path, unordered(s.body)] for s in found.writes] == [
+        assert [[s.method, s.path, unordered(s.body)] for s in result.writes] == [
             [method, path, unordered(as_cli_29(body))] for method, path, body in row["writes"]
         ]
-        reads = [step.path for step in found.steps if step.reads]
+        reads = [step.path for step in result.steps if step.reads]
         assert sorted(reads) == sorted(row["reads"][: len(reads)])
     else:
         # or nothing, where the CLI sends nothing either

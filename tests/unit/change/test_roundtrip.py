@@ -20,7 +20,7 @@ from tests.unit.change.support import recordings
 @pytest.mark.parametrize("verb", VERBS, ids=lambda verb: verb.name)
 @settings(max_examples=60, deadline=None)
 @given(data=st.data())
-def test_a_line_rendered_and_read_again_is_the_same_request(verb: Verb, data: st.DataObject) -> None:
+def test_request_survives_render_and_parse(verb: Verb, data: st.DataObject) -> None:
     # GIVEN a line of a verb
     words = data.draw(lines(verb))
     first = parse_words(words)
@@ -35,7 +35,7 @@ def test_a_line_rendered_and_read_again_is_the_same_request(verb: Verb, data: st
     assert isinstance(second, Request)
     assert render(second) == line
     assert parse_words(rendered_words(first)) == first
-    # and it is known for a change
+    # and it is recognised as a change
     assert is_change(line)
     assert verb_of(first) is verb
 
@@ -60,8 +60,8 @@ def test_a_line_rendered_and_read_again_is_the_same_request(verb: Verb, data: st
     ],
     ids=range(11),
 )
-def test_a_line_in_any_dress_is_the_same_request(line: str) -> None:
-    # WHEN the seed's line is read with sudo, prompts, line ends, quotes, comments or other spellings
+def test_equivalent_spellings_parse_to_the_same_request(line: str) -> None:
+    # WHEN a line is parsed with sudo, prompts, continuations, quotes, comments or other spellings
     request = parse_line(line)
     # THEN it is the same request
     given: dict[str, tuple[str, ...]] = {
@@ -73,23 +73,21 @@ def test_a_line_in_any_dress_is_the_same_request(line: str) -> None:
     assert request == ServiceCreate(image="hshar/webapp", options=OptionSet.of(verb_for(ServiceCreate).table, given))
 
 
-def test_flags_behind_the_image_belong_to_the_command() -> None:
+def test_flags_after_the_image_belong_to_the_command() -> None:
     # WHEN flags follow the image
     request = parse_line("docker service create web:1 sh -c 'sleep 1' --name x")
     # THEN they are words of the command
     assert request == ServiceCreate(image="web:1", command=("sh", "-c", "sleep 1", "--name", "x"))
 
 
-def test_what_only_looks_is_no_change() -> None:
-    # THEN lists and logs are left to others
+def test_read_only_commands_are_not_changes() -> None:
     for line in ("docker service ls", "docker node ps", "docker logs web", "service inspect web", "", "docker"):
         assert not is_change(line)
     assert is_change("docker service create")
     assert is_change("docker network remove 'unclosed")
 
 
-def test_every_flag_is_documented_and_placed() -> None:
-    # THEN each flag has help and a section, and what it completes with
+def test_every_flag_has_help_and_a_section() -> None:
     for verb in VERBS:
         for flag in verb.table.values():
             assert flag.help
@@ -98,20 +96,19 @@ def test_every_flag_is_documented_and_placed() -> None:
 
 
 @pytest.mark.parametrize("verb", COMPARED, ids=lambda verb: verb.name)
-def test_each_line_that_was_tried_at_the_docker_cli_comes_back(verb: Verb) -> None:
+def test_recorded_cli_lines_round_trip(verb: Verb) -> None:
     # GIVEN lines with each value of each flag, and their requests
-    kept = [row["argv"] for row in recordings("cli-tried") if verb_named(*row["argv"][1:3]) is verb]
-    read = [found for argv in kept if isinstance(found := parse_words(argv), Request)]
-    assert read
+    argvs = [row["argv"] for row in recordings("cli-tried") if verb_named(*row["argv"][1:3]) is verb]
+    requests = [parsed for argv in argvs if isinstance(parsed := parse_words(argv), Request)]
+    assert requests
     # WHEN they are rendered and read again, as a line and as words
     # THEN they are the same requests, and render the same
-    for request in read:
+    for request in requests:
         assert parse_line(render(request)) == request, render(request)
         assert parse_words(rendered_words(request)) == request
 
 
-def test_no_two_flags_have_one_letter() -> None:
-    # THEN each short form is of one flag, and of its own verb
+def test_short_flags_are_unique_per_verb() -> None:
     for verb in VERBS:
         letters = [flag.short for flag in verb.table.values() if flag.short]
         assert len(letters) == len(set(letters)), verb.name

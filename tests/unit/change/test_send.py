@@ -1,4 +1,4 @@
-"""Writes are sent once; conflicts, refusals and lost answers; the journal."""
+"""Writes are sent once; conflicts, refusals and lost responses."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ async def _apply(line: str, engine: Scripted, **more: Any) -> Outcome:
 # -- sending -----------------------------------------------------------------------------------------------------
 
 
-async def test_what_is_compiled_is_sent_once() -> None:
+async def test_compiled_write_is_sent_once() -> None:
     # WHEN a service is created
     engine = Scripted({"ID": "abc", "Warnings": ["a warning of the engine"]})
     outcome = await _apply("service create --name new nginx", engine)
@@ -44,34 +44,34 @@ async def test_a_read_only_session_sends_nothing() -> None:
     engine = Scripted()
     with pytest.raises(ReadOnly):
         await _apply("service create nginx", engine, readonly=True)
-    # THEN nothing went out; what only reads passes
+    # THEN nothing is sent; read-only commands still work
     assert engine.sent == []
     assert (await _apply("swarm unlock-key", engine, readonly=True)).output == {"unlock-key": "SWMKEY-1-xxx"}
 
 
-async def test_a_refusal_comes_back_at_its_field_with_the_engines_words() -> None:
+async def test_engine_error_is_mapped_to_its_flag() -> None:
     # WHEN the engine refuses
-    said = (
+    original = (
         "rpc error: code = InvalidArgument desc = port '8080' is already in use by service 'p1' (x) as an ingress port"
     )
-    engine = Scripted(ApiError("Port '8080' is already in use.", status=400, original=said))
+    engine = Scripted(ApiError("Port '8080' is already in use.", status=400, original=original))
     outcome = await _apply("service update --publish-add 8080:80 web", engine)
     # THEN the form gets the flag, and the original is kept
     assert outcome.state is OutcomeState.REFUSED
     assert outcome.finding is not None
     assert outcome.finding.flag == "publish-add"
     assert outcome.error is not None
-    assert outcome.error.original == said
+    assert outcome.error.original == original
 
 
-async def test_of_several_names_the_rest_is_done_all_the_same() -> None:
+async def test_one_failed_removal_does_not_stop_the_others() -> None:
     # WHEN one of three networks cannot be removed
     engine = Scripted(None, ApiError("network b has active endpoints", status=403), None)
     outcome = await _apply("network rm a b c", engine)
     # THEN the others are, and the outcome says both
     assert [path for _, path, _ in engine.sent] == ["/networks/a", "/networks/b", "/networks/c"]
     assert outcome.state is OutcomeState.REFUSED
-    assert outcome.message.startswith("2 of 3 done; then: ")
+    assert outcome.message.startswith("2 of 3 done; failed: ")
 
 
 @pytest.mark.parametrize("noun", ["network", "container", "image"])
@@ -81,7 +81,7 @@ async def test_only_force_ignores_a_missing_object(noun, flag, expected) -> None
     assert (await _apply(f"{noun} rm {flag} gone", engine)).state is expected
 
 
-async def test_a_removal_in_progress_is_no_success_for_a_named_container() -> None:
+async def test_removal_in_progress_fails_for_a_named_container() -> None:
     engine = Scripted(ApiError("removal of container stuck is already in progress", status=409))
     assert (await _apply("rm -f stuck", engine)).state is OutcomeState.REFUSED
 
@@ -89,7 +89,7 @@ async def test_a_removal_in_progress_is_no_success_for_a_named_container() -> No
 # -- conflicts ---------------------------------------------------------------------------------------------------
 
 
-async def test_a_version_that_only_moved_is_sent_again_without_asking() -> None:
+async def test_version_conflict_with_an_unchanged_spec_is_retried() -> None:
     # GIVEN a rollout that moves the version while the spec stays
     def moved(engine: Scripted, _: Json) -> Json:
         engine.version = 77
@@ -106,8 +106,8 @@ async def test_a_version_that_only_moved_is_sent_again_without_asking() -> None:
     assert first[2] == second[2]
 
 
-async def test_another_change_is_never_overwritten_but_put_beside() -> None:
-    # GIVEN somebody who changes the same service meanwhile
+async def test_concurrent_change_is_merged_not_overwritten() -> None:
+    # GIVEN a concurrent change to the same service
     theirs = copy.deepcopy(BEFORE)
     theirs["TaskTemplate"]["ContainerSpec"]["Env"] = ["A=theirs", "B=2", "C=3"]
     theirs["Labels"]["who"] = "they"
@@ -127,14 +127,14 @@ async def test_another_change_is_never_overwritten_but_put_beside() -> None:
     assert merged["TaskTemplate"]["ContainerSpec"]["Env"] == ["A=mine", "B=2", "C=3"]
     assert merged["Labels"]["who"] == "they"
     assert len(merged["EndpointSpec"]["Ports"]) == 2
-    # and what a person has seen can be sent
+    # and the merged spec can be sent after review
     again = await send(outcome.retry, engine, clock=NoWait())
     assert again.state is OutcomeState.DONE
     assert "version=90" in engine.sent[-1][1]
     assert engine.sent[-1][2] == merged
 
 
-async def test_a_version_that_never_stands_still_ends_in_words() -> None:
+async def test_repeated_version_conflicts_give_up() -> None:
     # GIVEN a service that changes at every try
     engine = Scripted(*[OUT_OF_SEQUENCE] * 9)
     outcome = await _apply("service update --label-add a=b web", engine)
@@ -143,31 +143,31 @@ async def test_a_version_that_never_stands_still_ends_in_words() -> None:
     assert len(engine.sent) == 4
 
 
-def test_a_merge_keeps_the_others_order_and_adds_ours() -> None:
+def test_merge_keeps_their_order_and_appends_ours() -> None:
     # GIVEN three versions of mounts
     base = {"TaskTemplate": {"ContainerSpec": {"Mounts": [{"Target": "/z"}, {"Target": "/a"}]}}}
     mine = {"TaskTemplate": {"ContainerSpec": {"Mounts": [{"Target": "/a"}, {"Target": "/new"}, {"Target": "/z"}]}}}
     theirs = {"TaskTemplate": {"ContainerSpec": {"Mounts": [{"Target": "/z", "ReadOnly": True}, {"Target": "/a"}]}}}
     # WHEN they are merged
     both = merge(base, mine, theirs)
-    # THEN theirs stands first, in its order
+    # THEN theirs come first, in their order
     mounts = both["TaskTemplate"]["ContainerSpec"]["Mounts"]
     assert [(m["Target"], m.get("ReadOnly", False)) for m in mounts] == [("/z", True), ("/a", False), ("/new", False)]
 
 
-def test_a_merge_takes_out_what_we_removed_and_the_other_changed() -> None:
+def test_merge_prefers_our_removal_to_their_change() -> None:
     # GIVEN a label that we take out and they change
     both = merge({"Labels": {"a": "1"}}, {"Labels": {}}, {"Labels": {"a": "2"}})
     # THEN ours is taken
     assert both == {"Labels": {}}
 
 
-# -- lost answers ------------------------------------------------------------------------------------------------
+# -- lost responses ----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("lost", [Disconnected("The connection ended."), TimedOut("No answer within 40 s.")])
-async def test_a_create_whose_answer_was_lost_is_found_done(lost: BackendError) -> None:
-    # GIVEN an engine that does it and whose answer never comes
+async def test_create_with_a_lost_response_is_verified(lost: BackendError) -> None:
+    # GIVEN an engine that creates the service but never responds
     engine = Scripted(lost)
     compiled = await compiled_line("service create --name new nginx", engine)
     body = copy.deepcopy(compiled.writes[0].body)
@@ -196,7 +196,7 @@ async def test_a_rollback_is_done_only_with_the_previous_spec(error, arrived) ->
     assert ((await send(compiled, engine, clock=NoWait())).state is OutcomeState.DONE) is arrived
 
 
-async def test_a_rollback_that_is_overwritten_says_so() -> None:
+async def test_overwritten_rollback_is_reported() -> None:
     previous, theirs = ({**BEFORE, "Labels": {"owner": name}} for name in ("old", "theirs"))
     engine = Scripted()
     engine.reads["/services/"] = {"ID": "abc", "Version": {"Index": 1}, "Spec": BEFORE, "PreviousSpec": previous}
@@ -213,9 +213,9 @@ RPC = "rpc error: code = "
 
 
 @pytest.mark.parametrize(
-    ("status", "said", "state"),
+    ("status", "original", "state"),
     [
-        # swarmkit, raft.ErrLostLeadership: also where the proposal is in the log of those who are left
+        # swarmkit, raft.ErrLostLeadership: the proposal may already be in the log of the remaining managers
         (
             500,
             f"{RPC}Unknown desc = raft: failed to process the request: node lost leader status",
@@ -226,7 +226,7 @@ RPC = "rpc error: code = "
         (500, "context deadline exceeded", OutcomeState.UNKNOWN),
         (503, f"{RPC}Unavailable desc = transport is closing", OutcomeState.UNKNOWN),
         (502, "<html>Bad Gateway</html>", OutcomeState.UNKNOWN),
-        # said before anything is passed on, or instead of proposing it
+        # returned before the request is forwarded or proposed
         (
             500,
             f"{RPC}Unknown desc = The swarm does not have a leader. It's possible that too few",
@@ -238,22 +238,20 @@ RPC = "rpc error: code = "
         (409, f"{RPC}AlreadyExists desc = name conflicts with an existing object", OutcomeState.REFUSED),
     ],
 )
-async def test_an_answer_after_which_it_may_still_happen_is_no_refusal(
-    status: int, said: str, state: OutcomeState
-) -> None:
+async def test_indeterminate_errors_give_an_unknown_outcome(status: int, original: str, state: OutcomeState) -> None:
     # WHEN the managers do not come to a decision, or refuse
-    engine = Scripted(status_error(status, said))
+    engine = Scripted(status_error(status, original))
     outcome = await _apply("service update --label-add a=b web", engine)
-    # THEN only what is known not to happen is called refused; nothing is sent twice
+    # THEN only definite failures count as refused; nothing is sent twice
     assert outcome.state is state, outcome
-    assert (outcome.lost is not None) is (state is OutcomeState.UNKNOWN)
+    assert (outcome.unanswered_call is not None) is (state is OutcomeState.UNKNOWN)
     assert len(engine.sent) == 1
 
 
-async def test_a_join_that_the_engine_took_back_is_refused() -> None:
-    # GIVEN a remote manager that cannot be reached, in the words of the same library
+async def test_join_aborted_by_the_engine_is_refused() -> None:
+    # GIVEN an unreachable remote manager, reported as a gRPC error too
     engine = Scripted(status_error(500, f"{RPC}Unavailable desc = connection error: dial tcp: connection refused"))
-    # THEN the engine's own part in the swarm is settled
+    # THEN the join has definitely failed
     assert (await _apply("swarm join --token t a:2377", engine)).state is OutcomeState.REFUSED
 
 
@@ -265,7 +263,7 @@ async def test_a_change_that_a_manager_sent_twice_is_done() -> None:
 
     engine = Scripted(twice)
     outcome = await _apply("service update --label-add a=b web", engine)
-    # THEN our own change is no conflict with it
+    # THEN the change does not conflict with itself
     assert (outcome.state, len(engine.sent)) == (OutcomeState.DONE, 1)
 
 
@@ -277,20 +275,19 @@ async def test_a_create_that_a_manager_sent_twice_is_done(image: str, state: Out
     compiled = await compiled_line("service create --name new nginx", engine)
     there = await compiled_line(f"service create --name new {image}", engine)
     engine.reads["/services/new"] = {"ID": "abc", "Spec": there.writes[0].body}
-    # THEN what was asked for is done where it is there, and refused else; it is sent once
+    # THEN it is done if the existing spec matches and refused otherwise; it is sent once
     outcome = await send(compiled, engine, clock=NoWait())
     assert (outcome.state, len(engine.sent)) == (state, 1)
     assert outcome.ids == (("abc",) if state is OutcomeState.DONE else ())
 
 
-async def test_a_create_that_cannot_be_found_is_unknown_and_not_sent_again() -> None:
+async def test_unverifiable_create_is_unknown_and_not_resent() -> None:
     # GIVEN an engine that lost it
     engine = Scripted(Disconnected("The connection ended."))
     engine.reads["/services/new"] = NotFound("service new not found", status=404)
     outcome = await _apply("service create --name new nginx", engine)
-    # THEN it is said so
     assert outcome.state is OutcomeState.UNKNOWN
-    assert "was not sent again" in outcome.message
+    assert "was not resent" in outcome.message
     assert len(engine.sent) == 1
 
 
@@ -320,44 +317,42 @@ async def test_a_create_that_cannot_be_found_is_unknown_and_not_sent_again() -> 
         ("service update --label-add a=b web", {}, OutcomeState.UNKNOWN),
     ],
 )
-async def test_each_kind_of_write_is_looked_for_where_it_would_be(
+async def test_each_kind_of_write_is_verified_after_a_lost_response(
     line: str, reads: dict[str, Any], state: OutcomeState
 ) -> None:
-    # GIVEN a write whose answer is lost
+    # GIVEN a write whose response is lost
     engine = Scripted(Disconnected("The connection ended."))
     compiled = await compiled_line(line, engine)
     engine.reads.update(reads)
-    # WHEN it is looked for
+    # WHEN it is verified
     outcome = await send(compiled, engine, clock=NoWait())
-    # THEN what is there decides, and it went out once
+    # THEN the engine's state decides the outcome, and the write was sent once
     assert outcome.state is state, outcome
     assert len(engine.sent) == 1
 
 
-async def test_an_update_whose_answer_was_lost_is_found_by_its_spec() -> None:
+async def test_update_with_a_lost_response_is_verified_by_its_spec() -> None:
     # GIVEN an engine that took the update
     def taken(engine: Scripted, body: Json) -> Json:
         engine.version, engine.service = 32, body
         raise Disconnected("The connection ended.")
 
     engine = Scripted(taken)
-    # THEN it is found done
     assert (await _apply("service update --env-add A=5 web", engine)).state is OutcomeState.DONE
 
 
-async def test_an_update_that_was_not_done_is_seen_behind_a_version_that_moved() -> None:
+async def test_lost_update_is_not_mistaken_for_a_version_bump() -> None:
     # GIVEN an engine that lost the update, while a rollout moved the version
     def lost(engine: Scripted, _: Json) -> Json:
         engine.version = 32
         raise Disconnected("The connection ended.")
 
     outcome = await _apply("service update --env-add A=5 web", Scripted(lost))
-    # THEN what is known of it is said
-    assert (outcome.state, "So far it is not done" in outcome.message) == (OutcomeState.UNKNOWN, True)
+    assert (outcome.state, "has not been applied so far" in outcome.message) == (OutcomeState.UNKNOWN, True)
 
 
-async def test_the_connection_is_made_again_to_look() -> None:
-    # GIVEN an engine that is away for two looks
+async def test_verification_reconnects_to_the_engine() -> None:
+    # GIVEN an engine that is unreachable for two attempts
     engine = Scripted(Disconnected("The connection ended."))
     compiled = await compiled_line("network create n", engine)
     engine.reads["/networks/n"] = Disconnected("There is no connection.")
@@ -369,35 +364,35 @@ async def test_the_connection_is_made_again_to_look() -> None:
         if tries == 2:
             engine.reads["/networks/n"] = {"Id": "x"}
 
-    # WHEN it is looked for
+    # WHEN the write is verified
     outcome = await send(compiled, engine, clock=NoWait(), reconnect=reconnect)
-    # THEN it is connected again until it can be seen
+    # THEN it reconnects until the result can be read
     assert (outcome.state, tries) == (OutcomeState.DONE, 2)
 
 
-async def test_what_follows_a_lost_answer_is_sent_when_it_was_found_done() -> None:
-    # GIVEN three networks, where the answer to the second removal is lost, which was done
+async def test_remaining_writes_follow_a_verified_lost_response() -> None:
+    # GIVEN three networks, where the second removal succeeds but its response is lost
     engine = Scripted(None, Disconnected("The connection ended."), None)
     engine.reads["/networks/b"] = NotFound("gone", status=404)
     outcome = await _apply("network rm a b c", engine)
-    # THEN each was sent once, and how it was is said
+    # THEN each was sent once, and the message mentions the lost response
     assert [path for _, path, _ in engine.sent] == ["/networks/a", "/networks/b", "/networks/c"]
     assert outcome.state is OutcomeState.DONE
-    assert "The answer was lost" in outcome.message
+    assert "The response was lost" in outcome.message
 
 
-async def test_the_id_of_a_service_whose_answer_was_lost_is_looked_up() -> None:
-    # GIVEN a service that was made, of which no answer came
+async def test_service_id_is_looked_up_after_a_lost_response() -> None:
+    # GIVEN a service that was created without a response
     engine = Scripted(Disconnected("The connection ended."))
     compiled = await compiled_line("service create --name new nginx", engine)
     engine.reads["/services/new"] = {"ID": "abc", "Spec": compiled.writes[0].body}
-    # WHEN it is found done, THEN it can be watched
+    # WHEN it is verified THEN its ID is available for the watch
     outcome = await send(compiled, engine, clock=NoWait())
     assert (outcome.state, outcome.ids) == (OutcomeState.DONE, ("abc",))
 
 
-async def test_what_is_not_known_is_looked_for_again_when_the_engine_is_back() -> None:
-    # GIVEN a removal of which nothing is known, of three
+async def test_unknown_outcome_is_rechecked_after_reconnect() -> None:
+    # GIVEN three removals, the second with an unknown outcome
     engine = Scripted(None, Disconnected("The connection ended."))
     compiled = await compiled_line("network rm a b c", engine)
     engine.reads["/networks/b"] = Disconnected("There is no connection.")
@@ -408,25 +403,25 @@ async def test_what_is_not_known_is_looked_for_again_when_the_engine_is_back() -
 
     async def reconnect() -> None: ...
 
-    found = await recheck(outcome, compiled, engine, reconnect, NoWait())
+    result = await recheck(outcome, compiled, engine, reconnect, NoWait())
     # THEN that is known, the rest was not sent, and nothing was sent twice
-    assert (found.state, found.message) == (OutcomeState.REFUSED, "2 of 3 done; the rest was not sent.")
+    assert (result.state, result.message) == (OutcomeState.REFUSED, "2 of 3 done; the rest was not sent.")
     assert [path for _, path, _ in engine.sent] == ["/networks/a", "/networks/b"]
-    # and what is still not known stays so
+    # and an outcome that cannot be verified stays unknown
     engine.reads["/networks/b"] = {"Id": "b"}
     assert (await recheck(outcome, compiled, engine, reconnect, NoWait())).state is OutcomeState.UNKNOWN
 
 
-# -- what a command is for to show -------------------------------------------------------------------------------
+# -- command output ----------------------------------------------------------------------------------------------
 
 
-async def test_a_new_swarm_shows_its_join_lines() -> None:
-    # WHEN a swarm is made
+async def test_swarm_init_outputs_the_join_commands() -> None:
+    # WHEN a swarm is initialised
     engine = Scripted("node-mgr1")
     engine.reads["/nodes/node-mgr1"] = {"ManagerStatus": {"Addr": "10.0.0.1:2377"}}
     engine.reads["/swarm"] = {"JoinTokens": {"Worker": "SWMTKN-w", "Manager": "SWMTKN-m"}}
     outcome = await _apply("swarm init", engine)
-    # THEN both lines are shown, and none of them is in what may be printed or written
+    # THEN the output has the join commands, and its repr has no token
     assert outcome.output["worker"] == "docker swarm join --token SWMTKN-w 10.0.0.1:2377"
     assert "SWMTKN" not in repr(outcome)
 
@@ -440,11 +435,11 @@ async def test_turning_autolock_on_shows_the_key_once() -> None:
     assert again.output == {}
 
 
-# -- the engine's words ------------------------------------------------------------------------------------------
+# -- engine errors -----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
-    ("said", "flag", "words"),
+    ("original", "flag", "words"),
     [
         (
             "rpc error: code = AlreadyExists desc = name conflicts with an existing object: service web already exists",
@@ -473,15 +468,13 @@ async def test_turning_autolock_on_shows_the_key_once() -> None:
         (
             "error while dialing: dial tcp 10.0.0.1:2377: connect: connection refused",
             "HOST:PORT",
-            "Nothing listens there",
+            "Connection refused: it is not a manager",
         ),
         ("attempting to demote the last manager of the swarm", "NODE", "the last manager"),
         ("something nobody has seen", "", ""),
     ],
 )
-def test_the_engines_refusals_are_translated_where_they_are_unclear(said: str, flag: str, words: str) -> None:
-    # WHEN the engine says it
-    found = explain_error(ApiError("As it stands.", status=400, original=said))
-    # THEN its field is known, and unclear words are replaced
-    assert found.flag == flag
-    assert words in found.message
+def test_unclear_engine_errors_are_explained(original: str, flag: str, words: str) -> None:
+    diagnostic = explain_error(ApiError("As it stands.", status=400, original=original))
+    assert diagnostic.flag == flag
+    assert words in diagnostic.message

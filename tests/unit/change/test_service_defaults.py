@@ -1,4 +1,4 @@
-"""Specs that the engine stores alike are equal after normalization; those that it tells apart are not."""
+"""Two specs are equal after normalization only if the engine stores them identically."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from backends.change.service.defaults import normalized
 
-BOX = "TaskTemplate.ContainerSpec"
+CONTAINER = "TaskTemplate.ContainerSpec"
 
 
 def spec_with(path: str, value: Any) -> dict[str, Any]:
@@ -38,14 +38,14 @@ def spec_with(path: str, value: Any) -> dict[str, Any]:
         ("EndpointSpec", {"Ports": []}, {"Mode": "vip"}),
         ("EndpointSpec.Ports", [{"TargetPort": 80}], [{"TargetPort": 80, "Protocol": "tcp", "PublishMode": "ingress"}]),
         ("EndpointSpec.Ports", [{"Protocol": "UDP", "PublishMode": "x"}], [{"Protocol": "udp"}]),
-        (f"{BOX}.Isolation", "HyperV", "hyperv"),
-        (f"{BOX}.Isolation", None, "default"),
-        (f"{BOX}.Privileges", {"NoNewPrivileges": False}, {"CredentialSpec": None, "SELinuxContext": None}),
-        (f"{BOX}.Privileges.Seccomp", {}, {"Mode": "default"}),
-        (f"{BOX}.DNSConfig.Nameservers", ["2001:DB8:0::1"], ["2001:db8::1"]),
-        (f"{BOX}.Mounts", [{"Consistency": "cached", "BindOptions": {}}], [{"Type": "bind"}]),
+        (f"{CONTAINER}.Isolation", "HyperV", "hyperv"),
+        (f"{CONTAINER}.Isolation", None, "default"),
+        (f"{CONTAINER}.Privileges", {"NoNewPrivileges": False}, {"CredentialSpec": None, "SELinuxContext": None}),
+        (f"{CONTAINER}.Privileges.Seccomp", {}, {"Mode": "default"}),
+        (f"{CONTAINER}.DNSConfig.Nameservers", ["2001:DB8:0::1"], ["2001:db8::1"]),
+        (f"{CONTAINER}.Mounts", [{"Consistency": "cached", "BindOptions": {}}], [{"Type": "bind"}]),
         (
-            f"{BOX}.Mounts",
+            f"{CONTAINER}.Mounts",
             [{"BindOptions": {"NonRecursive": True, "CreateMountpoint": True}}],
             [{"BindOptions": {"NonRecursive": True, "Propagation": "rprivate"}}],
         ),
@@ -62,13 +62,13 @@ def test_specs_stored_alike_are_equal(path: str, sent: Any, stored: Any) -> None
 @pytest.mark.parametrize(
     ("path", "first", "second"),
     [
-        (f"{BOX}.Init", None, False),
-        (f"{BOX}.StopGracePeriod", None, 0),
-        (f"{BOX}.DNSConfig", None, {}),
-        (f"{BOX}.Labels", {}, {"empty": ""}),
-        (f"{BOX}.Args", [], [""]),
-        (f"{BOX}.Env", ["A=1", "B=2"], ["B=2", "A=1"]),
-        (f"{BOX}.FieldOfANewerEngine", 1, 2),
+        (f"{CONTAINER}.Init", None, False),
+        (f"{CONTAINER}.StopGracePeriod", None, 0),
+        (f"{CONTAINER}.DNSConfig", None, {}),
+        (f"{CONTAINER}.Labels", {}, {"empty": ""}),
+        (f"{CONTAINER}.Args", [], [""]),
+        (f"{CONTAINER}.Env", ["A=1", "B=2"], ["B=2", "A=1"]),
+        (f"{CONTAINER}.FieldOfANewerEngine", 1, 2),
         ("TaskTemplate.RestartPolicy", None, {"Condition": "any"}),
         ("TaskTemplate.RestartPolicy.Delay", None, 0),
         ("TaskTemplate.Resources.MemorySwappiness", None, 0),
@@ -81,6 +81,6 @@ def test_specs_stored_differently_differ(path: str, first: Any, second: Any) -> 
 
 
 def test_an_old_engine_drops_newer_fields() -> None:
-    spec, plain = spec_with(f"{BOX}.OomScoreAdj", 5), spec_with(f"{BOX}.OomScoreAdj", None)
+    spec, plain = spec_with(f"{CONTAINER}.OomScoreAdj", 5), spec_with(f"{CONTAINER}.OomScoreAdj", None)
     assert normalized(spec, "1.41") == normalized(plain, "1.41")
     assert normalized(spec, "1.46") != normalized(plain, "1.46")

@@ -1,4 +1,4 @@
-"""Compose files without an engine: errors find their line, plans only real differences, and a stack is written back."""
+"""Compose files without an engine: error locations, spec differences and stack export."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ secrets:
 
 
 @pytest.mark.parametrize(
-    ("said", "line", "instead"),
+    ("cli_error", "line", "instead"),
     [
         ("services.web.eu Additional property comand is not allowed", 4, "did you mean command?"),
         ("(root) Additional property secrets is not allowed", 13, "did you mean secrets?"),
@@ -46,33 +46,33 @@ secrets:
         ("error decoding 'Deploy.Resources.Limits.memory': invalid size: 'lots'", 7, ""),
         ("services.db.ports must be a list", 11, ""),
         ("services.spare.ports must be a list", 11, ""),
-        ("secret shop_key is there already with other content", 14, ""),
+        ("secret shop_key already exists with different content", 14, ""),
         ("service db: port '80' is already in use by service 'edge' (x) as an ingress port", 9, ""),
         ("yaml: line 3: mapping values are not allowed", 3, ""),
-        ("unsupported Compose file version: 1.0", 0, 'this docker CLI wants version: "3.8" at the top'),
+        ("unsupported Compose file version: 1.0", 0, 'this docker CLI requires version: "3.8" at the top'),
     ],
 )
-def test_an_error_finds_its_line(said: str, line: int, instead: str) -> None:
-    # WHEN the docker CLI refuses a file, of which it mostly names no line
-    found = locate_cli_error(said, [FILE])
-    # THEN the error stands there, with what would be right
-    assert (found.file.line if found.file is not None else 0) == line
-    assert found.instead == instead
+def test_cli_error_is_mapped_to_its_line(cli_error: str, line: int, instead: str) -> None:
+    # WHEN the docker CLI rejects a file, usually without a line number
+    error = locate_cli_error(cli_error, [FILE])
+    # THEN the error has its line and a suggestion
+    assert (error.file.line if error.file is not None else 0) == line
+    assert error.instead == instead
 
 
-def test_a_tab_is_named_and_values_are_not_repeated() -> None:
+def test_tab_is_reported_and_values_are_redacted() -> None:
     # GIVEN a file with a tab, whose error the CLI may place one line too low
-    found = locate_cli_error(
+    error = locate_cli_error(
         "yaml: line 3: found a tab", [ComposeFile("a.yaml", "services:\n  web:\n\timage: nginx\n")]
     )
-    assert found.file is not None
-    assert (found.file.line, found.instead) == (3, "indent with blanks, not tabs")
+    assert error.file is not None
+    assert (error.file.line, error.instead) == (3, "indent with spaces, not tabs")
     # WHEN an error repeats a value, THEN that is left out
     assert "hunter2" not in locate_cli_error('invalid value: parsing "hunter2": invalid syntax', [FILE]).message
 
 
 @pytest.mark.parametrize(
-    ("said", "sentence", "instead"),
+    ("cli_error", "message", "instead"),
     [
         ("invalid image reference for service a: invalid reference format", "REG and TAG are not set", ""),
         (
@@ -85,23 +85,23 @@ def test_a_tab_is_named_and_values_are_not_repeated() -> None:
         ("services.a Additional property x is not allowed", "services.a Additional property x is not allowed", None),
     ],
 )
-def test_a_missing_variable_is_named(said: str, sentence: str, instead: str | None) -> None:
+def test_a_missing_variable_is_named(cli_error: str, message: str, instead: str | None) -> None:
     # GIVEN an image out of variables, of which only one has a value
     file = ComposeFile("a.yaml", 'services:\n  a:\n    image: "$REG/${NAME}:${TAG}"\n')
-    # WHEN the CLI refuses what became of it, THEN the missing ones are named; another error stays as it is
-    found = blame_missing_variables(locate_cli_error(said, [file]), {"NAME": "web"})
-    assert found.message == sentence
-    assert instead is None or (found.instead, found.file and found.file.line) == (instead, 3)
+    # WHEN the CLI rejects the result THEN the missing variables are named; other errors are unchanged
+    error = blame_missing_variables(locate_cli_error(cli_error, [file]), {"NAME": "web"})
+    assert error.message == message
+    assert instead is None or (error.instead, error.file and error.file.line) == (instead, 3)
 
 
-def test_silent_values_are_told() -> None:
-    # WHEN a variable is missing, and an empty value has the name of one of ours
-    told = list(variable_warnings(FILE, {"LANG": "en_GB.UTF-8"}))
-    # THEN both are said with their line, without the value
-    assert [text.partition(" ")[2].partition(":")[0] for text in told] == ["8", "8"]
-    assert "MODE is not set" in told[0]
-    assert "LANG of web.eu is empty" in told[1]
-    assert "en_GB" not in " ".join(told)
+def test_unset_and_inherited_variables_are_warnings() -> None:
+    # WHEN a variable is unset, and an empty value is named like a variable in the environment
+    warnings = list(variable_warnings(FILE, {"LANG": "en_GB.UTF-8"}))
+    # THEN both are reported with their line, without the value
+    assert [text.partition(" ")[2].partition(":")[0] for text in warnings] == ["8", "8"]
+    assert "MODE is not set" in warnings[0]
+    assert "LANG of web.eu is empty" in warnings[1]
+    assert "en_GB" not in " ".join(warnings)
 
 
 def service_with(line: str) -> ComposeFile:
@@ -132,28 +132,28 @@ def test_a_dollar_in_a_secret_is_reported_by_its_key(line: str, key: str) -> Non
     ("value", "name"),
     [("TOKEN=${MINE}", "MINE"), ("TOKEN=$TOKEN", "TOKEN"), ("A=pg://u:${DB_PW}@db", "DB_PW"), ("A=pg://u:p@$DB", "DB")],
 )
-def test_a_variable_that_is_meant_as_one_is_named(value: str, name: str) -> None:
+def test_intentional_variable_is_named(value: str, name: str) -> None:
     warnings = variable_warnings(service_with(f"environment: ['{value}']"), {})
     assert list(warnings) == [f"Line 4: {name} is not set, and becomes empty."]
 
 
 @pytest.mark.parametrize(
-    ("value", "message", "sentence", "fix"),
+    ("value", "message", "expected", "fix"),
     [
-        ("*LEAK", "yaml: unknown anchor 'LEAK' referenced", "begins with *, but no anchor has that name", "quotes"),
+        ("*LEAK", "yaml: unknown anchor 'LEAK' referenced", "starts with *, but no anchor has that name", "quotes"),
         ("@LEAK", "yaml: line 5: found character that cannot start any token", "is not valid YAML", "quotes"),
         ("a: LEAK", "yaml: line 5: mapping values are not allowed in this context", "is not valid YAML", "quotes"),
         (
             "LEAK$!",
             'invalid interpolation format for services.db.environment.DB_PW: "LEAK$!"; you may need to escape any $',
-            "has a $ that starts no variable",
+            "has a $ that does not start a variable",
             "$$",
         ),
     ],
 )
-def test_an_error_in_a_secret_names_key_and_fix(value: str, message: str, sentence: str, fix: str) -> None:
+def test_an_error_in_a_secret_names_key_and_fix(value: str, message: str, expected: str, fix: str) -> None:
     error = locate_cli_error(message, [service_with(f"environment:\n      DB_PW: {value}")])
-    assert (error.message, error.file and error.file.line) == (f"The value of DB_PW {sentence}", 5)
+    assert (error.message, error.file and error.file.line) == (f"The value of DB_PW {expected}", 5)
     assert fix in error.instead
 
 
@@ -164,8 +164,8 @@ def test_an_unknown_anchor_outside_secrets_is_named() -> None:
 
 
 def test_the_lines_of_a_secret_block_are_hidden() -> None:
-    place = service_with("environment:\n      TLS_KEY: |\n        LEAK\n\n        LEAK\n      A: b").at(5)
-    assert [line.strip() for line in place.text[4:]] == ["TLS_KEY: |", "***", "", "***", "A: b"]
+    location = service_with("environment:\n      TLS_KEY: |\n        LEAK\n\n        LEAK\n      A: b").at(5)
+    assert [line.strip() for line in location.text[4:]] == ["TLS_KEY: |", "***", "", "***", "A: b"]
 
 
 def test_only_values_have_variables() -> None:
@@ -177,7 +177,7 @@ def test_only_values_have_variables() -> None:
 def test_an_empty_variable_is_reported_in_every_form(environment: str) -> None:
     file = ComposeFile("a.yaml", f"services:\n  db:\n    environment: {environment}\n")
     assert list(variable_warnings(file, {"PASSWORD": "mine"})) == [
-        "Line 3: PASSWORD of db is empty: docker fills in your own variable of that name."
+        "Line 3: PASSWORD of db is empty: docker takes its value from your environment."
     ]
 
 
@@ -222,14 +222,14 @@ def posted(**more: Any) -> dict[str, Any]:
     return spec | more
 
 
-def test_what_the_engine_fills_in_is_no_difference() -> None:
-    # WHEN a file says what is there, THEN the spec stays as it is
+def test_engine_defaults_are_not_a_difference() -> None:
+    # WHEN the file matches the stored spec THEN the spec is unchanged
     networks = {"shop_front": "n1"}
     assert reconciled_spec(STORED, posted(), networks) is STORED
     # WHEN it leaves the replicas out, THEN they go back to one, and only they differ
     after = reconciled_spec(STORED, posted(Mode={"Replicated": {}}), networks)
     assert [(change.path[-1], change.after) for change in changes(STORED, after)] == [("Replicas", 1)]
-    # and what it leaves out goes
+    # and omitted fields are removed
     assert "UpdateConfig" not in reconciled_spec(STORED, posted(UpdateConfig=None), networks)
 
 
@@ -239,12 +239,12 @@ def _with(spec: dict[str, Any], **fields: Any) -> dict[str, Any]:
     return result
 
 
-def test_defaults_of_ports_restarts_and_updates_are_no_difference() -> None:
+def test_port_restart_and_update_defaults_are_not_a_difference() -> None:
     stored, sent = copy.deepcopy(STORED), posted(EndpointSpec={"Ports": [{"TargetPort": 80}]})
     stored["TaskTemplate"]["RestartPolicy"] = {"Condition": "any", "MaxAttempts": 3}
     sent["TaskTemplate"]["RestartPolicy"] = {"MaxAttempts": 3}
     assert reconciled_spec(stored, sent, {"shop_front": "n1"}) is stored
-    # and a field that this engine does not have is none either
+    # and neither is a field that this engine does not support
     assert reconciled_spec(stored, _with(sent, OomScoreAdj=5), {"shop_front": "n1"}, "1.41") is stored
 
 
@@ -257,12 +257,12 @@ def test_defaults_of_ports_restarts_and_updates_are_no_difference() -> None:
         ({"DNSConfig": {"Search": ["a", "b"]}}, {"DNSConfig": {"Search": ["b", "a"]}}),
     ],
 )
-def test_a_zero_value_or_an_order_that_matters_is_written(stored: dict[str, Any], sent: dict[str, Any]) -> None:
+def test_significant_zero_values_and_order_are_written(stored: dict[str, Any], sent: dict[str, Any]) -> None:
     after = reconciled_spec(_with(STORED, **stored), _with(posted(), **sent), {"shop_front": "n1"})
     assert after == _with(STORED, **sent)
 
 
-def test_a_change_outside_the_tasks_leaves_their_template_as_it_is() -> None:
+def test_scaling_leaves_the_task_template_unchanged() -> None:
     # GIVEN variables in another order, and platforms that the CLI sends only after asking the registry
     stored = copy.deepcopy(STORED)
     stored["TaskTemplate"]["Placement"] = {"Platforms": [{"Architecture": "amd64", "OS": "linux"}]}
@@ -277,18 +277,18 @@ def test_another_mode_is_a_difference() -> None:
 
 
 @pytest.mark.parametrize("on_disk", [True, False])
-def test_what_was_changed_by_hand_is_known(tmp_path: Path, on_disk: bool) -> None:
+def test_manual_changes_are_detected(tmp_path: Path, on_disk: bool) -> None:
     # GIVEN a deploy that was remembered
     state = str(tmp_path) if on_disk else ""
     save_deploy(state, "swarm", "shop", deploy_record("docker stack deploy -c /a shop", {"shop_web": STORED}))
     last = load_deploy(state, "swarm", "shop")
     assert last.line == "docker stack deploy -c /a shop"
-    # WHEN somebody scaled it, and the file has another image
+    # WHEN it was scaled by hand, and the file has another image
     scaled = STORED | {"Mode": {"Replicated": {"Replicas": 7}}}
     after = reconciled_spec(scaled, posted(Labels={}), {})
     # THEN only the replicas were changed by hand
     assert last.manual_changes("shop_web", scaled, after) == {("Mode", "Replicated", "Replicas")}
-    # and the file keeps no value, and is for us alone
+    # and the record contains no values and is private
     if on_disk:
         (file,) = tmp_path.iterdir()
         assert "nginx" not in file.read_text()
@@ -297,7 +297,7 @@ def test_what_was_changed_by_hand_is_known(tmp_path: Path, on_disk: bool) -> Non
     assert load_deploy(state, "swarm", "shop").line == ""
 
 
-def _written() -> ExportedStack:
+def _export() -> ExportedStack:
     label = {"com.docker.stack.namespace": "shop"}
     network = {"Id": "n1", "Name": "shop_front", "Driver": "overlay", "Labels": label}
     config = {"ID": "c1", "Spec": {"Name": "shop_x", "Labels": label, "Data": "aGk="}}
@@ -306,29 +306,29 @@ def _written() -> ExportedStack:
     return export_stack("shop", [spec], [network], [config])
 
 
-def test_a_stack_is_written_as_a_file(tmp_path: Path) -> None:
-    # WHEN a running stack is written
-    found = _written()
-    file = yaml.safe_load(found.text)
+def test_stack_is_exported_as_a_compose_file(tmp_path: Path) -> None:
+    # WHEN a running stack is exported
+    exported = _export()
+    file = yaml.safe_load(exported.text)
     web = file["services"]["web"]
-    # THEN names are those of a file, a dollar is none of a variable, and old parsers read no truth values
+    # THEN names lose the stack prefix, dollars are escaped, and YAML 1.1 booleans are quoted
     assert web["image"] == "nginx:1"
     assert web["command"] == ["n", "costs $$5"]
-    assert '"n"' in found.text
+    assert '"n"' in exported.text
     assert web["networks"] == {"front": None}
     assert web["deploy"]["resources"] == {"limits": {"cpus": "0.5", "memory": "128m"}}
     assert file["configs"] == {"x": {"file": "./shop_x.config"}}
-    # and what it cannot say is named
-    assert found.lost == ("Groups of web",)
+    # and fields that cannot be exported are listed
+    assert exported.not_exported == ("Groups of web",)
     # and nothing is overwritten
-    found.write(tmp_path / "a.yaml")
+    exported.write(tmp_path / "a.yaml")
     assert (tmp_path / "shop_x.config").read_bytes() == b"hi"
     with pytest.raises(FileExistsError):
-        found.write(tmp_path / "b.yaml")
+        exported.write(tmp_path / "b.yaml")
     assert not (tmp_path / "b.yaml").exists()
 
 
-def _written_with(**fields: Any) -> ExportedStack:
+def _export_with(**fields: Any) -> ExportedStack:
     spec = _with(STORED, Configs=None, **fields)
     return export_stack("shop", [spec], [{"Id": "n1", "Name": "front"}], [])
 
@@ -337,7 +337,7 @@ def test_volumes_get_distinct_plain_keys() -> None:
     own = {"Labels": {"com.docker.stack.namespace": "shop"}}
     sources = (("data-{{.Task.Slot}}", own), ("shop_data", {**own}), ("data", {}))
     mounts = [{"Type": "volume", "Source": name, "Target": "/d", "VolumeOptions": more} for name, more in sources]
-    assert yaml.safe_load(_written_with(Mounts=mounts).text)["volumes"] == {
+    assert yaml.safe_load(_export_with(Mounts=mounts).text)["volumes"] == {
         "data-.Task.Slot": {"name": "data-{{.Task.Slot}}"},
         "data": {},
         "data-2": {"name": "data", "external": True},
@@ -346,7 +346,7 @@ def test_volumes_get_distinct_plain_keys() -> None:
 
 @pytest.mark.parametrize("text", ["1234e56", "08", "0o17", "y"])
 def test_text_that_go_reads_as_another_type_is_quoted(text: str) -> None:
-    assert f"{json.dumps(text)}: {json.dumps(text)}" in _written_with(Labels={text: text}).text
+    assert f"{json.dumps(text)}: {json.dumps(text)}" in _export_with(Labels={text: text}).text
 
 
 def test_every_field_that_cannot_be_written_is_named() -> None:
@@ -358,7 +358,7 @@ def test_every_field_that_cannot_be_written_is_named() -> None:
     spec["EndpointSpec"]["Ports"][0]["Name"] = "http"
     spec |= {"Mode": {"ReplicatedJob": {"MaxConcurrent": 2, "TotalCompletions": 6}}, "Future": {"Field": "x"}}
     network = {"Id": "n1", "Name": "shop_front", "Labels": STORED["Labels"], "EnableIPv6": True}
-    assert sorted(export_stack("shop", [spec], [network], []).lost) == [
+    assert sorted(export_stack("shop", [spec], [network], []).not_exported) == [
         "DNSConfig.Options of web",
         "EnableIPv6 of network shop_front",
         "EndpointSpec.Ports[0].Name of web",
@@ -372,7 +372,7 @@ def test_every_field_that_cannot_be_written_is_named() -> None:
     ]
 
 
-def test_an_empty_variable_is_written_so_that_docker_does_not_fill_it_in() -> None:
+def test_empty_variable_is_exported_so_that_it_stays_empty() -> None:
     spec = copy.deepcopy(STORED)
     spec["TaskTemplate"]["ContainerSpec"]["Env"] = ["HTTP_PROXY=", "PRICE=$5="]
     text = export_stack("shop", [spec], [], []).text

@@ -84,5 +84,5 @@ def test_limits(results: dict[str, str], name: str) -> None:
     assert CASES[name][1] in results[name]
 
 
-def test_a_file_without_an_end_is_refused(results: dict[str, str]) -> None:
+def test_endless_file_is_refused(results: dict[str, str]) -> None:
     assert results["zero"] == "0: open /dev/zero: file too large"

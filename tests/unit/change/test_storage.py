@@ -1,4 +1,4 @@
-"""Images and volumes: who keeps them, what a clean-up takes, the ways back."""
+"""Images and volumes: usage checks, pruning and undo commands."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from tests.unit.change.scripted import NoWait, Scripted
 from tests.unit.change.world import NOW, by_id, world
 
 
-def _known() -> Snapshot:
-    """On ``mgr``: an image and a volume in use, one of a stopped container, and some that nothing has."""
+def _snapshot() -> Snapshot:
+    """On ``mgr``: an image and a volume in use, a rollback image, and unused ones."""
     images = (
         Image(image_id="sha256:aaaa", node_id="mgr", tags=("web:1",), digests=("web@sha256:1",), size=100 << 20),
         Image(image_id="sha256:bbbb", node_id="mgr", tags=("old:1", "old:x"), digests=("old@sha256:2",), size=50 << 20),
@@ -33,7 +33,7 @@ def _known() -> Snapshot:
         Volume(name="3f0c", node_id="mgr", labels={"com.docker.volume.anonymous": ""}),
         Volume(name="spare", node_id="w1"),
     )
-    box = Container(
+    container = Container(
         id="c1", name="web", node_id="mgr", state="running", image="web:1", image_id="sha256:aaaa",
         mounts=(ContainerMount(type="volume", name="data"),),
     )  # fmt: skip
@@ -43,7 +43,7 @@ def _known() -> Snapshot:
         world(),
         images=by_id(*images),
         volumes=by_id(*volumes),
-        containers=by_id(box),
+        containers=by_id(container),
         services=by_id(service),
         listed_on=listed,
     )
@@ -59,12 +59,12 @@ def _known() -> Snapshot:
         ("volume rm data", "data is used by web."),
         ("volume rm nosuch", "volume nosuch not found"),
         ("volume rm spare", ""),
-        ("volume create spare", "There is a volume spare on mgr."),
+        ("volume create spare", "Volume spare already exists on mgr."),
     ],
 )
-def test_what_is_in_use_is_not_removed(line: str, error: str) -> None:
-    found = planned(line, _known())
-    assert [one.message for one in found.errors] == ([error] if error else [])
+def test_objects_in_use_are_not_removed(line: str, error: str) -> None:
+    change_plan = planned(line, _snapshot())
+    assert [finding.message for finding in change_plan.errors] == ([error] if error else [])
 
 
 @pytest.mark.parametrize(
@@ -82,8 +82,8 @@ def test_what_is_in_use_is_not_removed(line: str, error: str) -> None:
         ("volume create new", "docker volume rm new"),
     ],
 )
-def test_the_way_back(line: str, back: str) -> None:
-    assert undo_line(planned(line, _known())) == back
+def test_undo_commands(line: str, back: str) -> None:
+    assert undo_line(planned(line, _snapshot())) == back
 
 
 @pytest.mark.parametrize(
@@ -96,25 +96,26 @@ def test_the_way_back(line: str, back: str) -> None:
         ("volume prune --all", ["/volumes/3f0c", "/volumes/spare"]),
     ],
 )
-def test_a_clean_up_goes_by_name_and_leaves_what_is_needed_again(line: str, paths: list[str]) -> None:
-    # WHEN unused images and volumes of this node are removed, THEN the image that a rollback goes back to stays
-    found = planned(line, _known())
-    assert [step.path for step in found.steps] == paths
+def test_prune_removes_by_name_and_keeps_the_rollback_image(line: str, paths: list[str]) -> None:
+    change_plan = planned(line, _snapshot())
+    assert [step.path for step in change_plan.steps] == paths
 
 
 @pytest.mark.parametrize("line", ["container prune", "image prune --all", "volume prune --all", "network prune"])
 @pytest.mark.parametrize(
-    ("status", "said"),
+    ("status", "original"),
     [(404, "No such container: c1"), (409, "removal of container c1 is already in progress")],
 )
-async def test_what_is_gone_before_its_turn_counts_as_removed(line: str, status: int, said: str) -> None:
+async def test_already_removed_object_counts_as_removed(line: str, status: int, original: str) -> None:
     # GIVEN a plan whose first object the swarm removes meanwhile
-    boxes = by_id(*(Container(id=id, name=id, node_id="mgr", state="exited") for id in ("c1", "c2")))
+    containers = by_id(*(Container(id=id, name=id, node_id="mgr", state="exited") for id in ("c1", "c2")))
     nets = by_id(*(Network(id=id, name=id, node_id="mgr", driver="bridge") for id in ("n1", "n2")))
-    compiled = (await asyncio.to_thread(planned, line, replace(_known(), containers=boxes, networks=nets))).compiled
+    compiled = (
+        await asyncio.to_thread(planned, line, replace(_snapshot(), containers=containers, networks=nets))
+    ).compiled
     assert compiled is not None
     assert len(compiled.writes) > 1
-    # WHEN it is sent THEN the rest goes all the same, and nothing is called refused
-    engine = Scripted(status_error(status, said))
+    # WHEN it is sent THEN the rest is still removed, and nothing is reported as refused
+    engine = Scripted(status_error(status, original))
     outcome = await send(compiled, engine, clock=NoWait())
     assert (outcome.state, len(outcome.done)) == (OutcomeState.DONE, len(compiled.writes))

@@ -1,5 +1,7 @@
-"""Thousands of lines, each value of each flag and many together, give the requests that the docker CLI 29.5.2 made of
-them, or are refused where it refuses; recorded with ``python -m tests.recorder``."""
+"""Thousands of command lines give the same requests or errors as docker CLI 29.5.2.
+
+They cover each value of each flag and many combinations; recorded with ``python -m tests.recorder``.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ from tests.recorder.record import stand_in as served_by
 from tests.recorder.state import FILES, RICH
 from tests.recorder.values import VALUES
 from tests.unit.change.lines import COMPARED
-from tests.unit.change.support import StandIn, compiled, recordings, surroundings
+from tests.unit.change.support import StandIn, command_environment, compiled, recordings
 
 TRIED = recordings("cli-tried")
 NAMES = tuple(verb.name for verb in COMPARED)
@@ -33,27 +35,26 @@ def _of(name: str) -> Iterator[dict[str, Any]]:
     return (row for row in TRIED if row["argv"][1:3] in words)
 
 
-def test_there_are_thousands() -> None:
-    # THEN there are lines of every verb, and each row is of one
+def test_recording_has_thousands_of_lines() -> None:
     assert len(TRIED) > 5000
     assert sum(len(list(_of(name))) for name in NAMES) == len(TRIED)
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_lines_of_a_verb(name: str) -> None:
-    # WHEN the lines that were tried are compiled, on the state in which the CLI was asked
+def test_requests_match_the_cli(name: str) -> None:
+    # WHEN the recorded lines are compiled against the recorded state
     rows = list(_of(name))
-    told = [f"{shlex.join(row['argv'])}: {text}" for row in rows if (text := difference(row))]
-    # THEN the requests are those of the CLI, or it is refused in its words
+    differences = [f"{shlex.join(row['argv'])}: {text}" for row in rows if (text := difference(row))]
+    # THEN the requests or errors match the CLI's
     assert rows
-    assert told == []
+    assert differences == []
 
 
 @pytest.mark.parametrize("verb", COMPARED, ids=lambda verb: verb.name)
 def test_each_flag_was_tried(verb: Any) -> None:
     # GIVEN the flags whose values are tried
     tables = {"service create": CREATE, "service update": UPDATE} | {name: table for name, table, _ in OTHERS}
-    # THEN they are those of the verb, but for what is about sending
+    # THEN they cover the verb, except flags that only affect sending
     assert set(verb.table) - {"detach", "with-registry-auth", "force"} <= set(tables[verb.name])
 
 
@@ -86,36 +87,36 @@ def test_each_flag_was_tried(verb: Any) -> None:
         "--replicas 2",
     ],
 )
-def test_what_changes_nothing_changes_no_order_either(flags: str) -> None:
-    # GIVEN a service whose lists stand in an order that the docker CLI would not leave
+def test_no_op_update_preserves_list_order(flags: str) -> None:
+    # GIVEN a service whose lists the docker CLI would reorder
     before = copy.deepcopy(RICH)
     container = before["TaskTemplate"]["ContainerSpec"]
     for key in ("Mounts", "Ulimits", "Hosts", "Groups", "CapabilityAdd"):
         container[key].reverse()
     before["EndpointSpec"]["Ports"].reverse()
-    # WHEN a line says nothing new of it
+    # WHEN an update changes nothing
     words = shlex.split(f"docker service update -d {flags} web")
-    found = compiled(words, StandIn(service=before), surroundings({}))
+    result = compiled(words, StandIn(service=before), command_environment({}))
     # THEN its spec is sent as it is: another order alone would restart every task
-    assert isinstance(found, Compiled)
-    (write,) = found.writes
+    assert isinstance(result, Compiled)
+    (write,) = result.writes
     assert write.body == before
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_what_is_refused_is_told_well_and_at_its_place(name: str) -> None:
+def test_errors_are_short_and_located(name: str) -> None:
     for row in _of(name):
         stand_in = served_by(row)
-        found = compiled(row["argv"], stand_in, surroundings(FILES, row["api"]))
-        if isinstance(found, Compiled):
+        result = compiled(row["argv"], stand_in, command_environment(FILES, row["api"]))
+        if isinstance(result, Compiled):
             continue
         # GIVEN a line that is refused
         line = shlex.join(row["argv"])
-        for error in locate_in_words(found, row["argv"]):
-            # THEN it is told in one line of a length that can be read
+        for error in locate_in_words(result, row["argv"]):
+            # THEN the message is one line of readable length
             assert error.message.isprintable(), line
             assert len(error.message) < 600, line
-            # and where, unless something is missing, or it is about the state of the swarm
+            # and has a span, unless something is missing or it is about the state of the swarm
             missing = "argument" in error.message or not error.flag
             assert error.start >= 0 or missing, (line, error)
             assert error.start < error.end <= len(line) or missing, (line, error)
@@ -124,7 +125,7 @@ def test_what_is_refused_is_told_well_and_at_its_place(name: str) -> None:
 
 
 @pytest.mark.parametrize("verb", COMPARED, ids=lambda verb: verb.name)
-def test_a_field_of_a_form_is_refused_as_the_flag_of_a_line(verb: Any) -> None:
+def test_form_field_and_flag_give_the_same_error(verb: Any) -> None:
     # GIVEN all values that are tried, right and wrong ones
     values = list(dict.fromkeys(value for tried in VALUES.values() for value in tried))
     for flag in verb.table.values():
@@ -132,6 +133,8 @@ def test_a_field_of_a_form_is_refused_as_the_flag_of_a_line(verb: Any) -> None:
             # WHEN one is given in a field, and in a line
             field = value_error(flag, value)
             line = parse_words(["docker", *verb.words, f"--{flag.name}={value}"])
-            told = [] if isinstance(line, Request) else [e.message for e in line if e.message.startswith("invalid arg")]
-            # THEN both take it, or refuse it in the same words
-            assert told == ([] if field is None else [field.message]), (flag.name, value)
+            messages = (
+                [] if isinstance(line, Request) else [e.message for e in line if e.message.startswith("invalid arg")]
+            )
+            # THEN both accept it, or reject it with the same message
+            assert messages == ([] if field is None else [field.message]), (flag.name, value)

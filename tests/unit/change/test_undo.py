@@ -1,4 +1,4 @@
-"""The line that takes a change back is made from the values before it."""
+"""Undo commands are built from the values before the change."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from backends.change.service.changes import changes
 from backends.change.steps import Compiled
 from tests.unit.change.planned import BEFORE, planned, undo_line
-from tests.unit.change.support import StandIn, surroundings
+from tests.unit.change.support import StandIn, command_environment
 from tests.unit.change.support import compiled as compile_words
 
 
@@ -40,60 +40,59 @@ from tests.unit.change.support import compiled as compile_words
         ("swarm init", "docker swarm leave --force"),
     ],
 )
-def test_a_change_has_the_line_that_takes_it_back(line: str, undo: str) -> None:
+def test_change_has_an_undo_command(line: str, undo: str) -> None:
     # WHEN a change is planned
-    found = planned(line)
-    # THEN it is known how it is taken back, and the plan says so
-    assert undo_line(found) == undo
-    assert dict(found.facts)["undo"].startswith(undo)
+    change_plan = planned(line)
+    # THEN the plan has and shows the undo command
+    assert undo_line(change_plan) == undo
+    assert dict(change_plan.facts)["undo"].startswith(undo)
 
 
 @pytest.mark.parametrize(
     ("line", "word"),
     [
-        ("service rm web", "created again"),
-        ("network rm lonely broken", "created again"),
-        ("secret rm db_pass", "content is gone"),
-        ("node rm --force w2", "join again"),
+        ("service rm web", "recreated"),
+        ("network rm lonely broken", "recreated"),
+        ("secret rm db_pass", "content is deleted"),
+        ("node rm --force w2", "must rejoin"),
         ("swarm join-token --rotate worker", "does not reveal"),
     ],
 )
-def test_what_cannot_be_taken_back_says_so(line: str, word: str) -> None:
-    # THEN there is no line, and why
-    found = planned(line)
-    assert undo_line(found) == ""
-    assert word in dict(found.facts)["undo"]
+def test_irreversible_change_gives_a_reason(line: str, word: str) -> None:
+    change_plan = planned(line)
+    assert undo_line(change_plan) == ""
+    assert word in dict(change_plan.facts)["undo"]
 
 
-def test_the_line_back_makes_the_spec_of_before() -> None:
+def test_undo_restores_the_previous_spec() -> None:
     # GIVEN a service that is changed in many ways
     line = (
         "service update --env-add A=7 --env-add NEW=x --env-rm B --label-add x=y --publish-add 9000:90 "
         "--limit-memory 64m --mount-add type=tmpfs,target=/t --update-delay 9s web"
     )
-    found = planned(line)
-    assert found.compiled is not None
-    (target,) = found.compiled.targets
-    # WHEN its line back is compiled on what it became
+    change_plan = planned(line)
+    assert change_plan.compiled is not None
+    (target,) = change_plan.compiled.targets
+    # WHEN its undo command is compiled against the new spec
     engine = StandIn(service=copy.deepcopy(target.after))
-    back = compile_words(undo_line(found).split(), engine, surroundings({}))
+    back = compile_words(undo_line(change_plan).split(), engine, command_environment({}))
     assert isinstance(back, Compiled)
-    # THEN all is as it was
+    # THEN the previous spec is restored
     assert _changed(back.targets[0].after, target.before) == ()
 
 
-def _changed(one: Any, other: Any) -> Any:
-    return changes(other, one)
+def _changed(new: Any, other: Any) -> Any:
+    return changes(other, new)
 
 
-def test_secrets_of_before_are_not_in_what_is_shown() -> None:
+def test_undo_does_not_show_previous_secrets() -> None:
     # GIVEN a variable with a secret
     spec = copy.deepcopy(BEFORE)
     spec["TaskTemplate"]["ContainerSpec"]["Env"] = ["DB_PASSWORD=hunter2"]
     # WHEN it is changed
-    found = planned("service update --env-add DB_PASSWORD=other web", service=spec)
-    # THEN neither value is told
-    told = " ".join((*found.lines, found.redacted_command, dict(found.facts)["undo"]))
-    assert "hunter2" not in told
-    assert "other" not in told.replace("one after the other", "")
-    assert "env DB_PASSWORD: *** → ***." in found.lines
+    change_plan = planned("service update --env-add DB_PASSWORD=other web", service=spec)
+    # THEN neither value is shown
+    shown = " ".join((*change_plan.lines, change_plan.redacted_command, dict(change_plan.facts)["undo"]))
+    assert "hunter2" not in shown
+    assert "other" not in shown
+    assert "env DB_PASSWORD: *** → ***." in change_plan.lines

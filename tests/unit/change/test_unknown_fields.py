@@ -1,4 +1,4 @@
-"""Fields that a newer engine knows and we do not stay in a service's spec, whatever else of it is changed."""
+"""Fields from a newer engine are preserved in a service spec by every update."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from backends.change.spec import nested
 from backends.change.steps import Compiled
 from tests.recorder.cases import UPDATE
 from tests.recorder.state import FILES, RICH
-from tests.unit.change.support import StandIn, compiled, recordings, surroundings
+from tests.unit.change.support import StandIn, command_environment, compiled, recordings
 
 _MARK = "Future"
 _TASK = ("TaskTemplate",)
-_BOX = (*_TASK, "ContainerSpec")
-#: Objects that no flag writes anew as a whole.
-_KEPT = (
+_CONTAINER = (*_TASK, "ContainerSpec")
+#: Objects that no flag replaces as a whole.
+_PRESERVED = (
     (),
     _TASK,
-    _BOX,
-    (*_BOX, "DNSConfig"),
+    _CONTAINER,
+    (*_CONTAINER, "DNSConfig"),
     (*_TASK, "Resources"),
     (*_TASK, "Resources", "Limits"),
     (*_TASK, "Resources", "Reservations"),
@@ -39,18 +39,18 @@ ROWS = [row for row in recordings("cli-tried") if row["argv"][1:3] == ["service"
 
 
 def _marked(value: Any) -> Any:
-    """With a field that nobody knows in each object that is not a map of names."""
+    """Adds an unknown field to each object that is not a map of names."""
     if isinstance(value, list):
         return [_marked(member) for member in value]
     if not isinstance(value, dict):
         return value
-    found = {
+    result = {
         key: member if key in ("Labels", "Options", "Sysctls") else _marked(member) for key, member in value.items()
     }
     options = value.get("Options")
     if isinstance(options, list):
-        found["Options"] = options
-    return {**found, _MARK: {"A": [1, None]}}
+        result["Options"] = options
+    return {**result, _MARK: {"A": [1, None]}}
 
 
 def _plain(value: Any) -> Any:
@@ -63,10 +63,10 @@ def _plain(value: Any) -> Any:
 
 def _sent(argv: list[str], before: dict[str, Any], row: dict[str, Any]) -> dict[str, Any] | None:
     stand_in = StandIn(service=copy.deepcopy(before), api_version=row["api"], **row.get("with", {}))
-    found = compiled(argv, stand_in, surroundings(FILES, row["api"]))
-    if not isinstance(found, Compiled):
+    result = compiled(argv, stand_in, command_environment(FILES, row["api"]))
+    if not isinstance(result, Compiled):
         return None
-    body = found.writes[0].body
+    body = result.writes[0].body
     assert isinstance(body, dict)
     return body
 
@@ -77,28 +77,28 @@ def _rows(flag: str) -> Iterator[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("flag", sorted(UPDATE))
-def test_what_nobody_knows_stays(flag: str) -> None:
+def test_unknown_fields_are_preserved(flag: str) -> None:
     marked = _marked(RICH)
     for row in _rows(flag):
         plain = _sent(row["argv"], RICH, row)
         # GIVEN a service with fields that we do not know, all through its spec
         # WHEN a line changes something of it
-        found = _sent(row["argv"], marked, row)
+        result = _sent(row["argv"], marked, row)
         # THEN that is done as if they were not there
         line = shlex.join(row["argv"])
-        assert _plain(found) == plain, line
-        if found is None:
+        assert _plain(result) == plain, line
+        if result is None:
             continue
-        # and they are all there, but in what was written anew
-        assert [path for path in _KEPT if _MARK not in (nested(found, *path) or {})] == [], line
+        # and they are all preserved, except in replaced objects
+        assert [path for path in _PRESERVED if _MARK not in (nested(result, *path) or {})] == [], line
         known = _members(RICH)
-        assert [member for member in _members(found) if _plain(member) in known and _MARK not in member] == [], line
+        assert [member for member in _members(result) if _plain(member) in known and _MARK not in member] == [], line
 
 
 def _members(spec: dict[str, Any]) -> list[dict[str, Any]]:
     """Mounts, ports and attachments of a spec."""
     return [
         member
-        for path in ((*_BOX, "Mounts"), ("EndpointSpec", "Ports"), (*_TASK, "Networks"))
+        for path in ((*_CONTAINER, "Mounts"), ("EndpointSpec", "Ports"), (*_TASK, "Networks"))
         for member in nested(spec, *path) or ()
     ]

@@ -58,7 +58,7 @@ def test_the_next_name_counts_up(name: str, wanted: str) -> None:
 def test_a_service_keeps_path_owner_and_mode() -> None:
     # GIVEN a service that has a config in two places, and another config
     held = references(SPEC, "config", "conf")
-    # WHEN it moves over to the next version
+    # WHEN it is switched to the next version
     update = rotation_update("web", held, "config", "conf", "conf_v2")
     # THEN that is in the same places, with the same owner and mode
     assert render(update) == (
@@ -67,19 +67,19 @@ def test_a_service_keeps_path_owner_and_mode() -> None:
     )
 
 
-def test_the_id_of_what_is_made_first_is_put_in_later() -> None:
-    # GIVEN an update that needs a config which is made before it
+def test_id_of_a_pending_config_is_filled_in_later() -> None:
+    # GIVEN an update that needs a config which is created first
     update = rotation_update("web", references(SPEC, "config", "conf"), "config", "conf", "missing_v2")
-    around = CommandEnvironment(pending=frozenset({("config", "missing_v2")}))
-    compiled = asyncio.run(compile_request(update, StandIn(service=SPEC), around))
+    env = CommandEnvironment(pending=frozenset({("config", "missing_v2")}))
+    compiled = asyncio.run(compile_request(update, StandIn(service=SPEC), env))
     assert isinstance(compiled, Compiled)
     assert awaited_id("config", "missing_v2") in json.dumps(compiled.writes[0].body)
-    # WHEN that is made
-    known = compiled.with_ids({awaited_id("config", "missing_v2"): "c9"})
-    # THEN its ID is in what is sent, and in what is looked for where the answer is lost
-    for body in (known.writes[0].body, known.targets[0].after):
+    # WHEN the config is created
+    resolved = compiled.with_ids({awaited_id("config", "missing_v2"): "c9"})
+    # THEN its ID is in the request body and in the spec used to verify a lost response
+    for body in (resolved.writes[0].body, resolved.targets[0].after):
         container: Any = body["TaskTemplate"]["ContainerSpec"]  # type: ignore[index, call-overload]
-        assert [one["ConfigID"] for one in container["Configs"]] == ["c2", "c1", "c9", "c9"]
+        assert [config["ConfigID"] for config in container["Configs"]] == ["c2", "c1", "c9", "c9"]
 
 
 @pytest.mark.parametrize(("request_of", "kib"), [(ConfigCreate, 1000), (SecretCreate, 500)])
@@ -90,16 +90,16 @@ def test_too_much_content_is_refused_before_sending(request_of: type[ConfigCreat
 
     assert isinstance(create(kib * 1024 - 1), Compiled)
     assert create(kib * 1024)[0].message == (
-        f"The text has {kib:,} KiB, and a {request_of.noun} holds less than {kib:,} KiB"
+        f"The text is {kib:,} KiB, but a {request_of.noun} must be under {kib:,} KiB"
     )
 
 
-def test_content_is_in_no_text_of_a_request() -> None:
+def test_content_never_appears_in_request_text() -> None:
     # GIVEN a secret whose value was typed
     request = SecretCreate(name="pw", file="-", content=b"hunter2")
     compiled = asyncio.run(compile_request(request, StandIn()))
     assert isinstance(compiled, Compiled)
-    # THEN its command, its text in a log and its request as JSON are without it
+    # THEN it is not in the command, the repr or the JSON
     texts = [render(request), repr(request), json.dumps([step.as_json() for step in compiled.steps])]
     assert not [text for text in texts if "hunter2" in text or "aHVudGVyMg" in text]
     assert isinstance(parse_line(texts[0]), Request)

@@ -1,4 +1,4 @@
-"""Rollouts judged by their update status and by what runs; not by the CLI's idea of converged."""
+"""Rollouts are evaluated by their update status and running tasks, not by the CLI's notion of convergence."""
 
 from __future__ import annotations
 
@@ -38,120 +38,121 @@ def _status(state: str, message: str = "") -> UpdateStatus:
     return UpdateStatus(state=state, message=message, started=NOW)
 
 
-# -- the judgement -----------------------------------------------------------------------------------------------
+# -- evaluation --------------------------------------------------------------------------------------------------
 
 
-def test_a_new_service_converges_when_all_ran_for_its_monitor_time() -> None:
+def test_new_service_converges_after_its_monitor_period() -> None:
     # GIVEN both tasks running
     snapshot = _world(*NEW_TASKS)
     # THEN they are watched for five seconds first
     waiting = evaluate_convergence(CREATE, snapshot, elapsed=4.0, steady=1.0)
     assert (waiting.progress, waiting.running, waiting.wanted, waiting.wait) == (ConvergenceState.WORKING, 2, 2, 4.0)
-    assert waiting.message == "2 of 2 running; watching them for 5 s."
+    assert waiting.message == "2 of 2 running; monitoring them for 5 s."
     assert evaluate_convergence(CREATE, snapshot, elapsed=9.0, steady=5.0).progress is ConvergenceState.CONVERGED
 
 
-def test_a_service_on_its_way_names_what_waits() -> None:
+def test_pending_task_reports_its_reason() -> None:
     # GIVEN a task that finds no node
     pending = task(
         "new2", "s-web", 2, "", "pending", error="no suitable node (host-mode port already in use on 3 nodes)"
     )
-    found = evaluate_convergence(CREATE, _world(NEW_TASKS[0], pending), elapsed=9.0)
-    # THEN the whole reason is told
-    assert found.progress is ConvergenceState.WORKING
-    assert found.failures == (pending.error,)
-    assert "1 of 2 running. Last error: no suitable node" in found.message
-    assert found.waiting == f"web cannot be placed: {pending.error}"
+    convergence = evaluate_convergence(CREATE, _world(NEW_TASKS[0], pending), elapsed=9.0)
+    # THEN the full reason is reported
+    assert convergence.progress is ConvergenceState.WORKING
+    assert convergence.failures == (pending.error,)
+    assert "1 of 2 running. Last error: no suitable node" in convergence.message
+    assert convergence.waiting == f"web cannot be scheduled: {pending.error}"
 
 
-def test_several_services_are_told_in_one_short_line() -> None:
-    def line(*counts: tuple[int, int], sentence: str = "", failures: tuple[str, ...] = ()) -> str:
+def test_progress_of_several_services_fits_one_line() -> None:
+    def line(*counts: tuple[int, int], message: str = "", failures: tuple[str, ...] = ()) -> str:
         goals = [Watch(f"s{n}", name=f"many_{n}") for n in range(len(counts))]
         return progress_text(
-            goals, [Convergence(ConvergenceState.WORKING, sentence, *count, failures=failures) for count in counts]
+            goals, [Convergence(ConvergenceState.WORKING, message, *count, failures=failures) for count in counts]
         )
 
     # THEN those that lack tasks are named while they are few, with an error where there is one
     assert line((0, 1), (0, 2), (3, 3)) == "many_0 0 of 1, many_1 0 of 2"
     assert line((0, 1), (2, 2), failures=("No such image",)) == "many_0 0 of 1; many_0: No such image"
-    assert line(*[(0, 1)] * 37, *[(1, 1)] * 3) == "3 of 40 services run"
-    assert line((0, 0), (0, 0)) == "0 of 2 services run"
-    # and an engine that does not answer is said once; one service keeps its sentence
-    silent = "Its progress is unknown: no answer."
-    assert line((0, 1), (0, 1), sentence=silent) == silent
-    assert line((0, 1), sentence="0 of 1 running.") == "0 of 1 running."
+    assert line(*[(0, 1)] * 37, *[(1, 1)] * 3) == "3 of 40 services running"
+    assert line((0, 0), (0, 0)) == "0 of 2 services running"
+    # and an unresponsive engine is reported once; a single service keeps its message
+    unreachable = "Its progress is unknown: no answer."
+    assert line((0, 1), (0, 1), message=unreachable) == unreachable
+    assert line((0, 1), message="0 of 1 running.") == "0 of 1 running."
 
 
-def test_a_rollback_by_the_engine_is_no_success() -> None:
+def test_automatic_rollback_is_not_a_success() -> None:
     # GIVEN a rollout that failed and was rolled back, with all old tasks running again
     failed = task("new1", "s-web", 1, "mgr", "failed", error="task: non-zero exit (1)", desired_state="shutdown")
     snapshot = _world(*OLD_TASKS, failed, update=_status("rollback_completed", "rollback completed"))
-    found = evaluate_convergence(UPDATE, snapshot, elapsed=20.0, steady=20.0)
-    # THEN the change is not there, and why is told
-    assert found.progress is ConvergenceState.ROLLED_BACK
-    assert "the change failed. task: non-zero exit (1)" in found.message
-    # but a rollback that was asked for is
-    asked = replace(UPDATE, rolling_back=True, old_tasks=UPDATE.old_tasks | {failed.id})
-    assert evaluate_convergence(asked, snapshot, elapsed=20.0).progress is ConvergenceState.CONVERGED
+    convergence = evaluate_convergence(UPDATE, snapshot, elapsed=20.0, steady=20.0)
+    # THEN it is reported as rolled back, with the reason
+    assert convergence.progress is ConvergenceState.ROLLED_BACK
+    assert "the change failed. task: non-zero exit (1)" in convergence.message
+    # but a requested rollback converges
+    requested = replace(UPDATE, rolling_back=True, old_tasks=UPDATE.old_tasks | {failed.id})
+    assert evaluate_convergence(requested, snapshot, elapsed=20.0).progress is ConvergenceState.CONVERGED
 
 
-def test_a_paused_rollout_is_an_end() -> None:
+def test_paused_rollout_ends_the_watch() -> None:
     # GIVEN a rollout that paused
     failed = task("new1", "s-web", 1, "mgr", "rejected", error="No such image: web:nosuch")
-    found = evaluate_convergence(
+    convergence = evaluate_convergence(
         UPDATE, _world(OLD_TASKS[1], failed, update=_status("paused", "update paused due to failure"))
     )
     # THEN it says so with the task's own error
-    assert found.progress is ConvergenceState.PAUSED
-    assert found.message == "The update of web paused. No such image: web:nosuch"
+    assert convergence.progress is ConvergenceState.PAUSED
+    assert convergence.message == "The update of web paused. No such image: web:nosuch"
     assert evaluate_convergence(UPDATE, _world(update=_status("rollback_paused"))).progress is ConvergenceState.PAUSED
 
 
-def test_a_rollout_that_goes_on_over_failures_is_judged_by_what_runs() -> None:
+def test_completed_rollout_without_running_tasks_fails() -> None:
     # GIVEN an update that the engine calls completed, with nothing running
     failed = [task(f"new{i}", "s-web", 1 + i % 2, "mgr", "failed", error="exit (1)", created=NOW + i) for i in range(4)]
-    found = evaluate_convergence(UPDATE, _world(*failed, update=_status("completed", "update completed")), elapsed=9.0)
+    convergence = evaluate_convergence(
+        UPDATE, _world(*failed, update=_status("completed", "update completed")), elapsed=9.0
+    )
     # THEN it failed
-    assert found.progress is ConvergenceState.FAILED
-    assert "No task of web runs: exit (1)" in found.message
+    assert convergence.progress is ConvergenceState.FAILED
+    assert "No task of web is running: exit (1)" in convergence.message
 
 
 def test_a_rollout_under_way_counts_only_the_new_tasks() -> None:
     # GIVEN one of two replaced
     leaving = msgspec.structs.replace(OLD_TASKS[0], desired_state="shutdown")
-    found = evaluate_convergence(UPDATE, _world(leaving, OLD_TASKS[1], NEW_TASKS[0], update=_status("updating")))
+    convergence = evaluate_convergence(UPDATE, _world(leaving, OLD_TASKS[1], NEW_TASKS[0], update=_status("updating")))
     # THEN one of two is done
-    assert (found.progress, found.running) == (ConvergenceState.WORKING, 1)
+    assert (convergence.progress, convergence.running) == (ConvergenceState.WORKING, 1)
 
 
-def test_a_global_service_that_restarts_is_told_of_by_all_its_nodes() -> None:
+def test_updating_global_service_counts_all_its_nodes() -> None:
     # GIVEN a global service of which the engine counts one task less while that is restarted
     count = sum(1 for node in world().nodes.values() if node.takes_tasks)
     snapshot = _world(update=_status("updating"), mode=Mode.GLOBAL, replicas=None, desired=count - 1, has_counts=True)
-    # THEN
     assert evaluate_convergence(UPDATE, snapshot).message == f"web is updating: 0 of {count} tasks replaced."
 
 
-def test_an_older_rollout_is_not_taken_for_ours() -> None:
+def test_status_of_an_earlier_rollout_is_ignored() -> None:
     # GIVEN a service whose last rollout was paused before we changed it
     before = UpdateStatus(state="paused", started=5.0)
     snapshot = _world(*OLD_TASKS, update=before)
-    # WHEN ours has not begun yet
+    # WHEN the new rollout has not started yet
     assert evaluate_convergence(UPDATE, snapshot, elapsed=0.1).progress is ConvergenceState.WORKING
-    # THEN after a moment there was nothing to replace, and what runs counts
+    # THEN after a while there is nothing to replace, and the running tasks count
     assert evaluate_convergence(UPDATE, snapshot, elapsed=10.0, steady=9.0).progress is ConvergenceState.CONVERGED
 
 
-def test_nothing_is_told_before_the_change_is_seen() -> None:
+def test_snapshot_from_before_the_change_never_converges() -> None:
     # GIVEN a snapshot from before the change, in which all runs well
     snapshot = _world(*OLD_TASKS, version=8)
     # THEN that is not taken for the change, however long it takes
-    found = evaluate_convergence(UPDATE, snapshot, elapsed=60.0, steady=60.0)
-    assert (found.progress, found.running) == (ConvergenceState.WORKING, 0)
+    convergence = evaluate_convergence(UPDATE, snapshot, elapsed=60.0, steady=60.0)
+    assert (convergence.progress, convergence.running) == (ConvergenceState.WORKING, 0)
 
 
-def test_scaling_down_waits_until_the_others_are_gone() -> None:
-    # GIVEN one replica wanted, and the second on its way out
+def test_scale_down_waits_for_removed_tasks() -> None:
+    # GIVEN one desired replica, and a second one that is being removed
     leaving = msgspec.structs.replace(NEW_TASKS[1], desired_state="remove")
     watched = Watch("s-web", replaces=False, started_before=0.0)
     # THEN it is done when that is gone
@@ -185,10 +186,10 @@ def test_a_job_is_done_when_its_tasks_completed(states: tuple[str, ...], progres
     assert evaluate_convergence(CREATE, _world(*tasks, mode=Mode.REPLICATED_JOB), elapsed=9.0).progress is progress
 
 
-def test_a_service_that_goes_is_an_end() -> None:
-    # THEN at once where it was there
+def test_removed_service_ends_the_watch() -> None:
+    # THEN it ends as soon as a service that was seen disappears
     empty = replace(world(), services=by_id())
-    watcher = ChangeWatcher(CREATE, Hand(empty))
+    watcher = ChangeWatcher(CREATE, ManualCluster(empty))
     assert watcher.evaluate(empty).progress is ConvergenceState.WORKING
     assert watcher.evaluate(_world()).progress is ConvergenceState.WORKING
     assert watcher.evaluate(empty).progress is ConvergenceState.GONE
@@ -199,20 +200,20 @@ def _listed(snapshot: Snapshot, kind: Kind, at: float) -> Snapshot:
 
 
 @pytest.mark.parametrize("goal", [CREATE, UPDATE, replace(UPDATE, written=False), NodeWatch("new", "new", 4)])
-def test_an_object_that_the_snapshot_lacks_is_gone_only_by_news_from_after_the_write(goal: Goal) -> None:
+def test_missing_object_is_gone_only_after_a_newer_listing(goal: Goal) -> None:
     # GIVEN a snapshot from before the object was created
     key = Key(Kind.SERVICE, "s-web") if isinstance(goal, Watch) else Key(Kind.NODE, "new")
     old = replace(world(), services=by_id())
-    hand: Any = Hand(old)
-    watcher = ChangeWatcher(goal, hand)
+    cluster: Any = ManualCluster(old)
+    watcher = ChangeWatcher(goal, cluster)
     assert watcher.evaluate(old).message == f"Waiting for the {key.kind} to appear."
     # THEN neither time ends the watch, nor a listing that may have been under way
-    hand.pass_time(600.0)
+    cluster.pass_time(600.0)
     assert watcher.evaluate(old).progress is ConvergenceState.WORKING
     assert watcher.evaluate(_listed(old, key.kind, NOW + 1)).progress is ConvergenceState.WORKING
     # but the next listing does, and so does the event of its removal
     assert watcher.evaluate(_listed(old, key.kind, NOW + 2)).progress is ConvergenceState.GONE
-    assert ChangeWatcher(goal, hand).evaluate(replace(old, as_of={key: NOW + 1})).progress is ConvergenceState.GONE
+    assert ChangeWatcher(goal, cluster).evaluate(replace(old, as_of={key: NOW + 1})).progress is ConvergenceState.GONE
 
 
 @pytest.mark.parametrize(
@@ -222,10 +223,10 @@ def test_an_object_that_the_snapshot_lacks_is_gone_only_by_news_from_after_the_w
         (_world(replicas=0), ConvergenceState.CONVERGED),
     ],
 )
-def test_tasks_that_were_listed_before_the_change_decide_nothing(stale: Snapshot, result: ConvergenceState) -> None:
+def test_stale_task_list_is_ignored(stale: Snapshot, result: ConvergenceState) -> None:
     # GIVEN a service that was read after its tasks
     snapshot = replace(stale, as_of={Key(Kind.SERVICE, "s-web"): NOW + 5}, tasks_of={"s-web": NOW})
-    watcher = ChangeWatcher(Watch("s-web", False, OLD, 0.0, version=8), Hand(snapshot))
+    watcher = ChangeWatcher(Watch("s-web", False, OLD, 0.0, version=8), ManualCluster(snapshot))
     waiting = watcher.evaluate(snapshot)
     assert (waiting.progress, waiting.message) == (ConvergenceState.WORKING, "Waiting for the tasks of web.")
     assert waiting.wait is not None
@@ -234,7 +235,7 @@ def test_tasks_that_were_listed_before_the_change_decide_nothing(stale: Snapshot
     assert watcher.evaluate(later).progress is result
 
 
-def test_a_write_that_was_repeated_is_watched_from_the_version_that_it_replaced() -> None:
+def test_retried_write_is_watched_from_the_accepted_version() -> None:
     # GIVEN a write that was planned at version 8, and accepted at version 9
     request = parse_line("docker service scale web=3")
     assert isinstance(request, Request)
@@ -247,7 +248,7 @@ def test_a_write_that_was_repeated_is_watched_from_the_version_that_it_replaced(
     assert evaluate_convergence(goal, snapshot, elapsed=60.0, steady=60.0).message == "Waiting for web to change."
 
 
-def test_the_engines_count_stands_in_for_tasks_that_are_not_listed() -> None:
+def test_service_counts_are_used_without_a_task_list() -> None:
     # GIVEN a snapshot without a task list
     snapshot = replace(_world(running=2), listed={})
     # THEN the count of the service is taken
@@ -257,8 +258,8 @@ def test_the_engines_count_stands_in_for_tasks_that_are_not_listed() -> None:
 # -- watching ----------------------------------------------------------------------------------------------------
 
 
-class Hand:
-    """A clock and a cluster moved by hand."""
+class ManualCluster:
+    """A manually driven clock and cluster."""
 
     def __init__(self, snapshot: Snapshot) -> None:
         self.snapshot, self.now = snapshot, 0.0
@@ -292,132 +293,132 @@ class Hand:
                 future.set_result(None)
 
 
-async def test_a_watch_follows_the_cluster_and_asks_nobody() -> None:
+async def test_watch_follows_snapshots_without_requests() -> None:
     # GIVEN a service that is watched from its creation
-    hand: Any = Hand(_world())
+    cluster: Any = ManualCluster(_world())
     seen: list[Convergence] = []
 
     async def follow() -> None:
-        async for (standing,) in watch_all((CREATE,), hand, clock=hand):
-            seen.append(standing)
+        async for (convergence,) in watch_all((CREATE,), cluster, clock=cluster):
+            seen.append(convergence)
 
     watching = asyncio.create_task(follow())
     await asyncio.sleep(0)
     # WHEN its tasks come up one after the other, and time passes
     for tasks in (NEW_TASKS[:1], NEW_TASKS):
-        hand.show(_world(*tasks))
-        await _turns()
-    hand.pass_time(5.0)
-    await _turns()
-    hand.pass_time(5.0)
+        cluster.show(_world(*tasks))
+        await _settle()
+    cluster.pass_time(5.0)
+    await _settle()
+    cluster.pass_time(5.0)
     await asyncio.wait_for(watching, 60)
-    # THEN each step is told once, and the last is the end
-    assert [standing.running for standing in seen][:3] == [0, 1, 2]
+    # THEN each step is reported once, and the last has converged
+    assert [convergence.running for convergence in seen][:3] == [0, 1, 2]
     assert seen[-1].progress is ConvergenceState.CONVERGED
-    assert hand._listeners == []
+    assert cluster._listeners == []
 
 
-async def _turns() -> None:
-    """Lets what is ready run."""
+async def _settle() -> None:
+    """Runs the event loop until ready tasks have run."""
     for _ in range(10):
         await asyncio.sleep(0)
 
 
-async def test_a_watch_with_a_limit_ends_still_working() -> None:
+async def test_watch_timeout_ends_in_the_working_state() -> None:
     # GIVEN a service that never comes up
-    hand: Any = Hand(_world())
+    cluster: Any = ManualCluster(_world())
 
     async def last() -> Convergence:
-        return [standing async for (standing,) in watch_all((CREATE,), hand, clock=hand, limit=30.0)][-1]
+        return [convergence async for (convergence,) in watch_all((CREATE,), cluster, clock=cluster, limit=30.0)][-1]
 
     watching = asyncio.create_task(last())
-    await _turns()
+    await _settle()
     # WHEN its time is over
-    hand.pass_time(31.0)
-    # THEN the last word is that it is still at it
+    cluster.pass_time(31.0)
+    # THEN the last state is WORKING
     assert (await asyncio.wait_for(watching, 60)).progress is ConvergenceState.WORKING
 
 
-async def test_a_watcher_begins_its_count_anew_when_a_task_fails() -> None:
+async def test_monitor_period_restarts_when_a_task_fails() -> None:
     # GIVEN a service that ran for four seconds
-    hand: Any = Hand(_world(*NEW_TASKS))
-    watcher = ChangeWatcher(CREATE, hand)
-    watcher.evaluate(hand.snapshot)
-    hand.pass_time(4.0)
+    cluster: Any = ManualCluster(_world(*NEW_TASKS))
+    watcher = ChangeWatcher(CREATE, cluster)
+    watcher.evaluate(cluster.snapshot)
+    cluster.pass_time(4.0)
     # WHEN a task fails and comes back
     failed = task("new2", "s-web", 2, "w1", "failed", error="exit (1)")
     watcher.evaluate(_world(NEW_TASKS[0], failed))
     watcher.evaluate(_world(*NEW_TASKS))
-    hand.pass_time(2.0)
-    # THEN the five seconds begin again
+    cluster.pass_time(2.0)
+    # THEN the five seconds start again
     assert watcher.evaluate(_world(*NEW_TASKS)).progress is ConvergenceState.WORKING
-    hand.pass_time(5.0)
+    cluster.pass_time(5.0)
     assert watcher.evaluate(_world(*NEW_TASKS)).progress is ConvergenceState.CONVERGED
 
 
-async def test_a_rollout_that_stopped_waits_a_moment_for_its_reason() -> None:
-    # GIVEN a service that is told to have paused before its tasks are listed
-    hand: Any = Hand(_world(*OLD_TASKS, update=_status("paused", "update paused due to failure")))
-    watcher = ChangeWatcher(UPDATE, hand)
-    assert watcher.evaluate(hand.snapshot).progress is ConvergenceState.WORKING
+async def test_paused_rollout_waits_briefly_for_the_task_error() -> None:
+    # GIVEN a service that is reported as paused before its tasks are listed
+    cluster: Any = ManualCluster(_world(*OLD_TASKS, update=_status("paused", "update paused due to failure")))
+    watcher = ChangeWatcher(UPDATE, cluster)
+    assert watcher.evaluate(cluster.snapshot).progress is ConvergenceState.WORKING
     # WHEN the failed task comes
     failed = task("new1", "s-web", 1, "mgr", "rejected", error="No such image: x")
-    found = watcher.evaluate(_world(*OLD_TASKS, failed, update=_status("paused")))
+    convergence = watcher.evaluate(_world(*OLD_TASKS, failed, update=_status("paused")))
     # THEN it ends with its error; and without one it ends after a moment
-    assert (found.progress, found.failures) == (ConvergenceState.PAUSED, ("No such image: x",))
-    hand.pass_time(4.0)
-    assert watcher.evaluate(hand.snapshot).progress is ConvergenceState.PAUSED
+    assert (convergence.progress, convergence.failures) == (ConvergenceState.PAUSED, ("No such image: x",))
+    cluster.pass_time(4.0)
+    assert watcher.evaluate(cluster.snapshot).progress is ConvergenceState.PAUSED
 
 
-async def test_a_task_that_finds_no_node_for_long_is_a_failure() -> None:
+async def test_long_pending_task_is_a_failure() -> None:
     # GIVEN a replica that waits for a node
     pending = task("new2", "s-web", 2, "", "pending", error="no suitable node (insufficient memory on 3 nodes)")
-    hand: Any = Hand(_world(NEW_TASKS[0], pending))
-    watcher = ChangeWatcher(CREATE, hand)
-    assert watcher.evaluate(hand.snapshot).progress is ConvergenceState.WORKING
+    cluster: Any = ManualCluster(_world(NEW_TASKS[0], pending))
+    watcher = ChangeWatcher(CREATE, cluster)
+    assert watcher.evaluate(cluster.snapshot).progress is ConvergenceState.WORKING
     # WHEN that lasts
-    hand.pass_time(16.0)
-    found = watcher.evaluate(hand.snapshot)
-    # THEN it is said, with the reason, and stays said
-    assert found.progress is ConvergenceState.FAILED
-    assert found.message == "web cannot be placed: no suitable node (insufficient memory on 3 nodes)"
-    assert watcher.evaluate(_world(*NEW_TASKS)) is found
+    cluster.pass_time(16.0)
+    convergence = watcher.evaluate(cluster.snapshot)
+    # THEN it fails with the reason, and the result is final
+    assert convergence.progress is ConvergenceState.FAILED
+    assert convergence.message == "web cannot be scheduled: no suitable node (insufficient memory on 3 nodes)"
+    assert watcher.evaluate(_world(*NEW_TASKS)) is convergence
 
 
-async def test_an_engine_that_is_silent_for_long_leaves_it_unknown() -> None:
+async def test_long_disconnection_leaves_the_result_unknown() -> None:
     # GIVEN a rollout under way, and a connection that is lost
     lost = Link(endpoint="unix:///x", state=LinkState.STALE, problem="The engine does not answer.")
-    hand: Any = Hand(_world(*NEW_TASKS))
-    watcher, patient = ChangeWatcher(CREATE, hand), ChangeWatcher(CREATE, hand, wait_forever=True)
-    gone = replace(hand.snapshot, link=lost)
-    found = watcher.evaluate(gone)
-    # THEN what is known of before is not taken for the end
-    assert found.progress is ConvergenceState.WORKING
-    assert "unknown: The engine does not answer." in found.message
+    cluster: Any = ManualCluster(_world(*NEW_TASKS))
+    watcher, patient = ChangeWatcher(CREATE, cluster), ChangeWatcher(CREATE, cluster, wait_forever=True)
+    gone = replace(cluster.snapshot, link=lost)
+    convergence = watcher.evaluate(gone)
+    # THEN the stale snapshot does not count as the result
+    assert convergence.progress is ConvergenceState.WORKING
+    assert "unknown: The engine does not answer." in convergence.message
     patient.evaluate(gone)
-    # WHEN it lasts, THEN that is the end for who cannot wait
-    hand.pass_time(61.0)
+    # WHEN it lasts THEN the watch ends, unless wait_forever is set
+    cluster.pass_time(61.0)
     assert watcher.evaluate(gone).progress is ConvergenceState.LOST
     assert patient.evaluate(gone).progress is ConvergenceState.WORKING
-    # and who waits sees it go on
-    assert patient.evaluate(hand.snapshot).progress is ConvergenceState.CONVERGED
+    # and that watcher continues after the reconnect
+    assert patient.evaluate(cluster.snapshot).progress is ConvergenceState.CONVERGED
 
 
-async def test_how_long_it_took_is_until_all_ran() -> None:
+async def test_duration_excludes_the_monitor_period() -> None:
     # GIVEN tasks that run three seconds after it was sent
-    hand: Any = Hand(_world())
-    watcher = ChangeWatcher(CREATE, hand)
-    watcher.evaluate(hand.snapshot)
-    hand.pass_time(3.0)
+    cluster: Any = ManualCluster(_world())
+    watcher = ChangeWatcher(CREATE, cluster)
+    watcher.evaluate(cluster.snapshot)
+    cluster.pass_time(3.0)
     watcher.evaluate(_world(*NEW_TASKS))
     # WHEN they were watched for five more
-    hand.pass_time(5.0)
-    found = watcher.evaluate(_world(*NEW_TASKS))
+    cluster.pass_time(5.0)
+    convergence = watcher.evaluate(_world(*NEW_TASKS))
     # THEN these do not count
-    assert (found.progress, found.took) == (ConvergenceState.CONVERGED, 3.0)
+    assert (convergence.progress, convergence.took) == (ConvergenceState.CONVERGED, 3.0)
 
 
-async def test_a_rollout_that_the_swarm_calls_complete_was_watched_by_it() -> None:
+async def test_completed_update_needs_no_extra_monitoring() -> None:
     # GIVEN a completed update with all new tasks running
     snapshot = _world(*NEW_TASKS, update=_status("completed"))
     # THEN it is not watched for five seconds more
@@ -437,12 +438,12 @@ def test_a_drained_node_is_done_when_its_tasks_are_gone() -> None:
     # GIVEN a node that is to be drained
     target = NodeWatch("w1", "w1", version=4, drained=True)
     full = _nodes(availability="drain")
-    # THEN it is worked on until a listing of later than that shows no task
+    # THEN it is in progress until a newer listing shows no task
     assert evaluate_node(target, world()).progress is ConvergenceState.WORKING
     assert evaluate_node(target, full).message == "3 tasks left on w1."
     empty = replace(full, tasks={id: t for id, t in full.tasks.items() if t.node_id != "w1"})
     assert evaluate_node(target, empty).progress is ConvergenceState.CONVERGED
-    watcher = ChangeWatcher(target, Hand(empty))
+    watcher = ChangeWatcher(target, ManualCluster(empty))
     assert watcher.evaluate(_listed(empty, Kind.NODE, NOW + 1)).message == "Waiting for the tasks of w1."
     assert watcher.evaluate(_listed(empty, Kind.TASK, NOW + 2)).progress is ConvergenceState.CONVERGED
 
@@ -457,7 +458,7 @@ def test_a_promoted_node_is_done_when_the_managers_reach_it() -> None:
     down = replace(target, role="worker")
     assert evaluate_node(down, reached).progress is ConvergenceState.WORKING
     assert evaluate_node(down, _nodes()).progress is ConvergenceState.CONVERGED
-    # also where that is the one we look from: it can tell nothing more
+    # also when that is the connected node, which can no longer list nodes
     blind = replace(_nodes(), manager_problem="This node is no manager.")
     assert evaluate_node(NodeWatch("mgr", "mgr", 4, role="worker"), blind).progress is ConvergenceState.CONVERGED
 
@@ -483,14 +484,13 @@ def test_a_promoted_node_is_done_when_the_managers_reach_it() -> None:
         ("node demote mgr", True),
     ],
 )
-def test_what_goes_on_is_watched_unless_it_is_detached(line: str, watched: bool) -> None:
-    # THEN
+def test_long_running_changes_are_watched_unless_detached(line: str, watched: bool) -> None:
     request = parse_line(f"docker {line}")
     assert isinstance(request, Request)
     assert is_watched(request) is watched
 
 
-def test_what_to_watch_comes_from_what_was_sent() -> None:
+def test_watches_are_derived_from_the_sent_requests() -> None:
     # GIVEN an update that only adds a label, and one that changes the image
     request = parse_line("docker service update --label-add a=b web")
     assert isinstance(request, Request)
@@ -501,9 +501,9 @@ def test_what_to_watch_comes_from_what_was_sent() -> None:
 
     def watched(new: dict[str, Any]) -> Watch:
         target = SpecChange("service", "s-web", "web", 1, before, new)
-        (found,) = watches(done, Compiled(request, (), (), (target,)), snapshot)
-        assert isinstance(found, Watch)
-        return found
+        (goal,) = watches(done, Compiled(request, (), (), (target,)), snapshot)
+        assert isinstance(goal, Watch)
+        return goal
 
     # THEN only the second waits for tasks to be replaced; both know what was there before
     assert watched({**before, "Labels": {"a": "b"}}) == Watch("s-web", False, OLD, 7.0, version=1, name="web")
@@ -522,8 +522,8 @@ def test_what_to_watch_comes_from_what_was_sent() -> None:
     ("second", "result"), [("new2", ConvergenceState.CONVERGED), ("new3", ConvergenceState.WORKING)]
 )
 def test_a_task_that_is_replaced_between_two_looks_has_not_stayed_up(second: str, result: ConvergenceState) -> None:
-    hand: Any = Hand(_world(*NEW_TASKS))
-    watcher = ChangeWatcher(CREATE, hand)
+    cluster: Any = ManualCluster(_world(*NEW_TASKS))
+    watcher = ChangeWatcher(CREATE, cluster)
     assert watcher.evaluate(_world(*NEW_TASKS)).progress is ConvergenceState.WORKING
-    hand.pass_time(6.0)
+    cluster.pass_time(6.0)
     assert watcher.evaluate(_world(NEW_TASKS[0], task(second, "s-web", 2, "w1", created=NOW))).progress is result

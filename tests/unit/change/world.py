@@ -1,4 +1,4 @@
-"""A Swarm of three nodes as one snapshot: what checks and plans are tested on."""
+"""A snapshot of a three-node swarm for testing checks and plans."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def node(id: str, *, manager: bool = False, leader: bool = False, reachability: 
         *(Plugin(type="Network", name=name) for name in ("bridge", "host", "overlay", "macvlan")),
         Plugin(type="Volume", name="local"),
     )
-    known: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "hostname": id,
         "role": "manager" if manager else "worker",
         "state": "ready",
@@ -62,20 +62,20 @@ def node(id: str, *, manager: bool = False, leader: bool = False, reachability: 
         "generic": (("gpu", 8),),
         "plugins": plugins,
     }
-    return Node(id=id, **{**known, **more})
+    return Node(id=id, **{**defaults, **more})
 
 
 def network(id: str, subnet: str = "", **more: Any) -> Network:
-    """An overlay of the swarm, unless told otherwise."""
+    """A swarm overlay network by default."""
     configs = (IpamConfig(subnet=subnet, gateway=subnet.replace("0/", "1/").partition("/")[0]),) if subnet else ()
-    known: dict[str, Any] = {"name": id.removeprefix("n-"), "driver": "overlay", "scope": "swarm"}
-    return Network(id=id, ipam=Ipam(configs=configs), **{**known, **more})
+    defaults: dict[str, Any] = {"name": id.removeprefix("n-"), "driver": "overlay", "scope": "swarm"}
+    return Network(id=id, ipam=Ipam(configs=configs), **{**defaults, **more})
 
 
 def task(id: str, service: str, slot: int, where: str, state: str = "running", **more: Any) -> Task:
-    """A task that is meant to run."""
-    known: dict[str, Any] = {"desired_state": "running", "created": NOW - 100, "since": NOW - 90}
-    return Task(id=id, service_id=service, slot=slot, node_id=where, state=state, **{**known, **more})
+    """A task whose desired state is running."""
+    defaults: dict[str, Any] = {"desired_state": "running", "created": NOW - 100, "since": NOW - 90}
+    return Task(id=id, service_id=service, slot=slot, node_id=where, state=state, **{**defaults, **more})
 
 
 def world(**more: Any) -> Snapshot:
@@ -150,7 +150,7 @@ def world(**more: Any) -> Snapshot:
             networks=(Attachment(network="lonely", network_id="n-lonely"),),
         ),
     )
-    known: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "taken": NOW,
         "engine": EngineInfo(
             id="e1",
@@ -174,7 +174,7 @@ def world(**more: Any) -> Snapshot:
             dict.fromkeys((Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER), NOW)
         ),
     }
-    return Snapshot(**{**known, **more})
+    return Snapshot(**{**defaults, **more})
 
 
 def managers(*reachable: bool) -> Snapshot:

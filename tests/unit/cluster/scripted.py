@@ -1,4 +1,4 @@
-"""An engine in memory and a clock by hand, for tests of the state layer."""
+"""An in-memory engine and a manual clock, for tests of the state layer."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ START = 1_700_000_000.0
 NODE = "node-1"
 
 
-class HandClock:
-    """Time that goes on only when told to."""
+class ManualClock:
+    """A clock that only advances on request."""
 
     def __init__(self, start: float = START) -> None:
         self.now = start
@@ -69,12 +69,12 @@ class HandClock:
         return future
 
     async def settle(self) -> None:
-        """Lets everything run that can without time going on."""
+        """Runs everything that is ready, without advancing the time."""
         for _ in range(60):
             await asyncio.sleep(0)
 
     async def advance(self, seconds: float) -> None:
-        """Goes on, waking each sleeper at its moment."""
+        """Advances the time, waking each sleeper when it is due."""
         end = self.now + seconds
         await self.settle()
         while self._sleepers and self._sleepers[0][0] <= end + 1e-9:
@@ -89,33 +89,33 @@ class HandClock:
 
 
 class ScriptedEngine:
-    """Answers from lists that a test sets, counts what it is asked, and fails when told to."""
+    """Responds from lists that a test sets, records requests, and fails on demand."""
 
     shared = None
 
-    def __init__(self, clock: HandClock, *, manager: bool = True, node_id: str = NODE) -> None:
+    def __init__(self, clock: ManualClock, *, manager: bool = True, node_id: str = NODE) -> None:
         self.clock = clock
         membership = SwarmMembership(
             node_id=node_id, state="active" if node_id else "inactive", control_available=manager, managers=1
         )
         self.info_value = EngineInfo(id="engine-1", name="host", swarm=membership)
         self.objects: dict[Kind, dict[str, Value]] = {kind: {} for kind in Kind}
-        self.asked: list[tuple[float, str, Any]] = []
+        self.calls: list[tuple[float, str, Any]] = []
         """(time, what, filters): ``list container``, ``info``, ``events``, …"""
         self.down: Exception | None = None
         self.fails: dict[str, Exception] = {}
         """Errors by call: ``list service``, ``info``, ``swarm``."""
         self.hangs: set[str] = set()
-        self.answers: dict[str, Json] = {}
-        """Of raw calls, by method and path."""
-        self.ring: list[Event] = []
+        self.responses: dict[str, Json] = {}
+        """Responses to raw calls, by method and path."""
+        self.event_buffer: list[Event] = []
         self.streams: list[asyncio.Queue[Sequence[Event] | None]] = []
         self.bytes_of: dict[Kind, int] = {}
         self.closed = False
         self.accepting = True
-        """Whether it takes new connections: one that is being stopped does not."""
-        self.told_slow: list[float] = []
-        """Since when, each time that it was told that the way to it is slow."""
+        """Whether it accepts new connections; an engine that is shutting down does not."""
+        self.slow_reports: list[float] = []
+        """The ``since`` argument of each ``report_slow`` call."""
         self._parts = 0
         self._bytes = 0
         self._nano = 0
@@ -134,9 +134,9 @@ class ScriptedEngine:
     def event(
         self, type: str, action: str, id: str, *, name: str = "", scope: str = "local", at: float = 0.0, **more: str
     ) -> Event:
-        """An event that happens now, or ``at`` a time; told to who listens, and kept for replay."""
+        """Emits an event, now or ``at`` a time, to open streams, and stores it for replay."""
         self._nano = int(at * 1e9) if at else max(self._nano + 1000, int(self.clock.now * 1e9))
-        made = Event(
+        event = Event(
             time=self._nano / 1e9,
             time_nano=self._nano,
             scope=scope,
@@ -147,18 +147,18 @@ class ScriptedEngine:
             node_id=self.info_value.swarm.node_id,
             attributes={"name": name, **more},
         )
-        self.ring = [*self.ring, made][-256:]
+        self.event_buffer = [*self.event_buffer, event][-256:]
         for stream in self.streams:
-            stream.put_nowait([made])
-        return made
+            stream.put_nowait([event])
+        return event
 
     def arrive(self, size: int) -> None:
-        """Part of an answer comes."""
+        """Simulates the arrival of part of a response."""
         self._parts += 1
         self._bytes += size
 
     def report_slow(self, since: float) -> None:
-        self.told_slow.append(since)
+        self.slow_reports.append(since)
 
     async def accepts_connections(self) -> bool:
         return self.accepting
@@ -178,10 +178,10 @@ class ScriptedEngine:
 
     def count(self, what: str, since: float = 0.0) -> int:
         """Counts how often a path was requested."""
-        return sum(1 for at, name, _ in self.asked if name == what and at >= since)
+        return sum(1 for at, name, _ in self.calls if name == what and at >= since)
 
     def requests(self, since: float = 0.0) -> list[str]:
-        return [name for at, name, _ in self.asked if at >= since]
+        return [name for at, name, _ in self.calls if at >= since]
 
     def membership(self, **changes: Any) -> None:
         self.info_value = replace(self.info_value, swarm=replace(self.info_value.swarm, **changes))
@@ -198,10 +198,10 @@ class ScriptedEngine:
 
     @property
     def budget(self) -> Budget:
-        return Budget(len(self.asked), self._bytes, {}, parts=self._parts)
+        return Budget(len(self.calls), self._bytes, {}, parts=self._parts)
 
-    async def _ask(self, what: str, detail: Any = None) -> None:
-        self.asked.append((self.clock.now, what, detail))
+    async def _record(self, what: str, detail: Any = None) -> None:
+        self.calls.append((self.clock.now, what, detail))
         await asyncio.sleep(0)
         if what in self.hangs:
             await asyncio.get_running_loop().create_future()
@@ -215,33 +215,33 @@ class ScriptedEngine:
             raise self.down
 
     async def info(self) -> EngineInfo:
-        await self._ask("info")
+        await self._record("info")
         return replace(self.info_value, system_time=self.clock.now)
 
     async def swarm(self) -> Swarm:
-        await self._ask("swarm")
+        await self._record("swarm")
         if not self.info_value.swarm.control_available:
             raise NotManager("This node is a worker.", status=503)
         return Swarm(id="swarm-1")
 
     async def list(self, kind: Kind, filters: Filters | None = None) -> Sequence[Value]:
-        await self._ask(f"list {kind.value}", filters)
-        found = list(self.objects[kind].values())
+        await self._record(f"list {kind.value}", filters)
+        objects = list(self.objects[kind].values())
         for name, values in (filters or {}).items():
             attribute = {"service": "service_id"}.get(name, name)
-            found = [v for v in found if getattr(v, attribute) in values]
+            objects = [v for v in objects if getattr(v, attribute) in values]
         per_object = self.bytes_of.get(kind, 100)
-        self._bytes += per_object * len(found) + 2
-        return found
+        self._bytes += per_object * len(objects) + 2
+        return objects
 
     async def inspect(self, key: Key) -> Json:
-        await self._ask("inspect", key)
+        await self._record("inspect", key)
         return {"ID": key.id}
 
     async def network(self, network_id: str) -> Value:
-        await self._ask("network", network_id)
-        found: Any = self.objects[Kind.NETWORK][network_id]
-        return replace(found, inspected=True)  # type: ignore[no-any-return]
+        await self._record("network", network_id)
+        network: Any = self.objects[Kind.NETWORK][network_id]
+        return replace(network, inspected=True)  # type: ignore[no-any-return]
 
     async def call(
         self,
@@ -253,14 +253,14 @@ class ScriptedEngine:
         headers: Mapping[str, str] | None = None,
         timeout: float | None = None,
     ) -> Json:
-        await self._ask(f"{method} {path}")
-        return self.answers.get(f"{method} {path}", "OK")
+        await self._record(f"{method} {path}")
+        return self.responses.get(f"{method} {path}", "OK")
 
     @asynccontextmanager
     async def events(self, since: float | None = None) -> AsyncIterator[AsyncIterator[Sequence[Event]]]:
-        await self._ask("events", since)
+        await self._record("events", since)
         queue: asyncio.Queue[Sequence[Event] | None] = asyncio.Queue()
-        replayed = [e for e in self.ring if since is not None and e.time >= since]
+        replayed = [e for e in self.event_buffer if since is not None and e.time >= since]
         if replayed:
             queue.put_nowait(replayed)
         self.streams.append(queue)

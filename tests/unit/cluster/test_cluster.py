@@ -1,4 +1,4 @@
-"""LocalCluster on a scripted engine: what is asked when, and what is known when."""
+"""EngineCluster on a scripted engine: when it sends requests, and when its snapshot changes."""
 
 from __future__ import annotations
 
@@ -22,22 +22,32 @@ from backends.model import (
     Service,
     Task,
 )
-from tests.unit.cluster.scripted import ALL, NODE, START, HandClock, ScriptedEngine, container, populate, running, state
+from tests.unit.cluster.scripted import (
+    ALL,
+    NODE,
+    START,
+    ManualClock,
+    ScriptedEngine,
+    container,
+    populate,
+    running,
+    state,
+)
 
 
 @pytest.fixture
 def engine() -> ScriptedEngine:
-    made = ScriptedEngine(HandClock())
-    populate(made)
-    return made
+    scripted = ScriptedEngine(ManualClock())
+    populate(scripted)
+    return scripted
 
 
-def test_it_is_a_cluster(engine: ScriptedEngine) -> None:
+def test_engine_cluster_implements_cluster(engine: ScriptedEngine) -> None:
     cluster: Cluster = EngineCluster(engine)
     assert state(cluster) == LinkState.CONNECTING
 
 
-async def test_start_lists_what_is_wanted(engine: ScriptedEngine) -> None:
+async def test_start_lists_each_watched_kind_once(engine: ScriptedEngine) -> None:
     # GIVEN a manager WHEN the cluster starts THEN all wanted kinds are there after one request each
     async with running(engine, seconds=0.5) as cluster:
         s = cluster.snapshot
@@ -54,13 +64,13 @@ async def test_start_lists_what_is_wanted(engine: ScriptedEngine) -> None:
 
 async def test_events_that_carry_the_state_cause_no_listing(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
-        before = len(engine.asked)
+        before = len(engine.calls)
         for i in range(250):
             engine.event("container", "die", f"c{i % 5}", exitCode="1")
             engine.event("container", "start", f"c{i % 5}")
         await engine.clock.advance(0.9)
         assert engine.count("list container", START + 3.0) == 0
-        assert [w for _, w, _ in engine.asked[before:] if w != "list service"] == []
+        assert [w for _, w, _ in engine.calls[before:] if w != "list service"] == []
         assert cluster.snapshot.containers["c0"].since == pytest.approx(START + 3.0, abs=0.1)
         assert len(cluster.events.tail(1000)) == 500
 
@@ -81,7 +91,7 @@ async def test_many_connects_cause_one_listing_a_second(engine: ScriptedEngine) 
             engine.event("network", "connect", "n1", container=f"c{i % 5}", name="net")
             await engine.clock.advance(0.01)
         await engine.clock.advance(1.0)
-        listed = [(t, f) for t, name, f in engine.asked if name == "list container" and t > at]
+        listed = [(t, f) for t, name, f in engine.calls if name == "list container" and t > at]
         assert 1 <= len(listed) <= 2
         assert listed[0][1] == {"id": ["c0", "c1", "c2", "c3", "c4"]} or len(listed[0][1]["id"]) <= 5
         assert engine.count("list network", at) == 0
@@ -95,11 +105,11 @@ async def test_a_new_container_is_listed_alone(engine: ScriptedEngine) -> None:
         engine.event("container", "start", "new")
         await engine.clock.advance(1.0)
         assert cluster.snapshot.containers["new"].networks[0].ipv4 == "10.0.0.9"
-        asked = [f for t, name, f in engine.asked if name == "list container" and t > at]
-        assert asked == [{"id": ["new"]}]
+        requests = [f for t, name, f in engine.calls if name == "list container" and t > at]
+        assert requests == [{"id": ["new"]}]
 
 
-async def test_a_container_that_came_and_went_is_not_asked_for(engine: ScriptedEngine) -> None:
+async def test_short_lived_container_is_not_listed(engine: ScriptedEngine) -> None:
     async with running(engine):
         at = engine.clock.now
         engine.event("container", "create", "brief")
@@ -115,7 +125,7 @@ async def test_a_service_changed_from_outside_shows_within_a_second(engine: Scri
         await engine.clock.advance(1.0)
         assert cluster.snapshot.services["s1"].replicas == 5
         # AND its tasks are followed
-        assert any(f == {"service": ["s1"]} for _, name, f in engine.asked if name == "list task")
+        assert any(f == {"service": ["s1"]} for _, name, f in engine.calls if name == "list task")
 
 
 async def test_replicas_that_die_elsewhere_show_within_about_a_second(engine: ScriptedEngine) -> None:
@@ -139,7 +149,7 @@ async def test_a_failed_task_becomes_an_event(engine: ScriptedEngine) -> None:
         assert [(e.name, e.action, e.text) for e in derived] == [("web.2", "failed", "boom " * 50)]
 
 
-async def test_a_broken_answer_is_shown_and_asked_again_later(engine: ScriptedEngine) -> None:
+async def test_failed_listing_is_reported_and_retried(engine: ScriptedEngine) -> None:
     engine.fails["list container"] = ApiError("The engine broke.", status=500)
     async with running(engine) as cluster:
         assert state(cluster) == LinkState.LIVE
@@ -161,40 +171,40 @@ async def test_a_new_interest_lists_only_what_was_never_listed(engine: ScriptedE
         at = engine.clock.now
         cluster.watch(Interest(kinds=ALL.kinds | {Kind.IMAGE}))
         await engine.clock.advance(0.5)
-        asked = [w for w in engine.requests(at) if w != "list service"]
-        assert asked == ["list image"]
+        requests = [w for w in engine.requests(at) if w != "list service"]
+        assert requests == ["list image"]
 
 
-async def test_tasks_are_listed_whole_only_while_wanted(engine: ScriptedEngine) -> None:
+async def test_all_tasks_are_listed_only_while_watched(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
         assert engine.count("list task") == 0
         cluster.watch(Interest(kinds=frozenset({Kind.TASK})))
         await engine.clock.advance(5.0)
         assert set(cluster.snapshot.tasks) == {"t1", "t2"}
-        whole = [t for t, name, f in engine.asked if name == "list task" and f is None]
+        whole = [t for t, name, f in engine.calls if name == "list task" and f is None]
         assert 2 <= len(whole) <= 4
         cluster.watch(ALL)
         at = engine.clock.now
         await engine.clock.advance(10.0)
-        assert [f for t, n, f in engine.asked if n == "list task" and t > at and f is None] == []
+        assert [f for t, n, f in engine.calls if n == "list task" and t > at and f is None] == []
 
 
-async def test_listeners_hear_of_changes_once(engine: ScriptedEngine) -> None:
-    heard: list[Changes] = []
+async def test_listeners_are_notified_once_per_change(engine: ScriptedEngine) -> None:
+    changes: list[Changes] = []
     async with running(engine) as cluster:
-        end = cluster.subscribe(heard.append)
+        end = cluster.subscribe(changes.append)
         engine.event("container", "pause", "c1")
         await engine.clock.advance(0.1)
-        assert heard == [Changes(frozenset({Key(Kind.CONTAINER, "c1")}), frozenset({Kind.CONTAINER}), False, 1)]
+        assert changes == [Changes(frozenset({Key(Kind.CONTAINER, "c1")}), frozenset({Kind.CONTAINER}), False, 1)]
         end()
         engine.event("container", "unpause", "c1")
         await engine.clock.advance(0.1)
-        assert len(heard) == 1
+        assert len(changes) == 1
 
 
 async def test_idle_on_a_large_swarm_keeps_the_budget() -> None:
     # GIVEN 1,000 services of 10 tasks, 3 kB each, 30 nodes, 1,000 containers here
-    engine = ScriptedEngine(HandClock())
+    engine = ScriptedEngine(ManualClock())
     engine.bytes_of = {Kind.SERVICE: 3000, Kind.TASK: 3000, Kind.CONTAINER: 1300, Kind.NODE: 3000}
     engine.put(*(Node(id=f"n{i}", hostname=f"n{i}", state="ready") for i in range(30)))
     engine.put(*(Service(id=f"s{i}", replicas=10, running=10, desired=10, has_counts=True) for i in range(1000)))
@@ -209,10 +219,10 @@ async def test_idle_on_a_large_swarm_keeps_the_budget() -> None:
         # WHEN nothing happens for five minutes THEN at most 1 request and 100 kB a second
         assert after.requests - before.requests <= 300
         assert after.bytes - before.bytes <= 300 * 100_000
-        assert not [f for _, n, f in engine.asked if n == "list task" and f is None]
+        assert not [f for _, n, f in engine.calls if n == "list task" and f is None]
 
 
-async def test_closing_is_complete(engine: ScriptedEngine) -> None:
+async def test_close_releases_engine_and_streams(engine: ScriptedEngine) -> None:
     async with running(engine):
         pass
     assert engine.closed
@@ -236,20 +246,20 @@ async def test_engines_of_other_nodes_feed_the_same_store(engine: ScriptedEngine
         assert s.engines["node-2"].name == "host"
         assert s.manager_problem == ""
         assert set(s.services) == {"s1"}
-        # WHEN its event comes THEN it is folded, and told with its node
+        # WHEN its event arrives THEN it is applied, and logged with its node
         other.event("container", "die", "far", exitCode="1")
         await engine.clock.advance(0.1)
         assert cluster.snapshot.containers["far"].state == "exited"
         assert cluster.events.tail(1)[0].node_id == "node-2"
-        # AND what is asked of its containers goes there
+        # AND requests about its containers go to that engine
         await cluster.inspect(Key(Kind.CONTAINER, "far"))
         assert other.count("inspect") == 1
-        # AND its loss is its own
+        # AND losing it does not affect the primary link
         other.kill()
         await engine.clock.advance(1.0)
         assert cluster.snapshot.links["node-2"].state is LinkState.STALE
         assert cluster.snapshot.link.state is LinkState.LIVE
-        # WHEN the node leaves the swarm THEN what was its own goes, and nothing else
+        # WHEN the node leaves the swarm THEN only its own objects are removed
         await cluster.remove("node-2")
         s = cluster.snapshot
         assert {c.node_id for c in s.containers.values()} == {NODE}
@@ -258,20 +268,20 @@ async def test_engines_of_other_nodes_feed_the_same_store(engine: ScriptedEngine
     assert other.closed
 
 
-async def test_a_swarm_event_told_by_two_managers_is_one(engine: ScriptedEngine) -> None:
+async def test_swarm_event_from_two_managers_is_deduplicated(engine: ScriptedEngine) -> None:
     other = ScriptedEngine(engine.clock, node_id="node-2")
     async with running(engine) as cluster:
         cluster.add("node-2", other)
         await engine.clock.advance(3.0)
         before = cluster.events.total
-        told = engine.event("service", "update", "s1", scope="swarm")
+        event = engine.event("service", "update", "s1", scope="swarm")
         for stream in other.streams:
-            stream.put_nowait([replace(told, node_id="node-2")])
+            stream.put_nowait([replace(event, node_id="node-2")])
         await engine.clock.advance(0.2)
         assert cluster.events.total == before + 1
 
 
-async def test_a_node_that_is_not_reached_is_said_so(engine: ScriptedEngine) -> None:
+async def test_unreachable_node_is_named_in_the_error(engine: ScriptedEngine) -> None:
     engine.put(Task(id="t9", service_id="s1", slot=9, node_id="node-9", container_id="c99", state="running"))
     engine.put(Node(id="node-9", hostname="worker-9"))
     async with running(engine, Interest(kinds=frozenset({Kind.TASK, Kind.NODE}))) as cluster:
@@ -281,11 +291,11 @@ async def test_a_node_that_is_not_reached_is_said_so(engine: ScriptedEngine) -> 
             cluster.stats(Key(Kind.TASK, "gone"))
 
 
-async def test_a_stack_is_told_from_its_parts_and_tokens_are_kept(engine: ScriptedEngine) -> None:
+async def test_inspect_builds_stacks_and_omits_join_tokens(engine: ScriptedEngine) -> None:
     engine.put(Service(id="s2", name="shop_web", labels={STACK_LABEL: "shop"}))
     async with running(engine) as cluster:
-        told = await cluster.inspect(Key(Kind.STACK, "shop"))
-        assert isinstance(told, dict)
-        assert told["Services"] == ["shop_web"]
-        engine.answers["GET /swarm"] = {"ID": "x", "JoinTokens": {"Worker": "SWMTKN-1"}}
+        stack = await cluster.inspect(Key(Kind.STACK, "shop"))
+        assert isinstance(stack, dict)
+        assert stack["Services"] == ["shop_web"]
+        engine.responses["GET /swarm"] = {"ID": "x", "JoinTokens": {"Worker": "SWMTKN-1"}}
         assert await cluster.inspect(Key(Kind.SWARM, "x")) == {"ID": "x"}

@@ -1,4 +1,4 @@
-"""The containerd image store: where its images lie, and which of them a registry is asked about."""
+"""The containerd image store: its location, and which images are looked up in a registry."""
 
 from __future__ import annotations
 
@@ -47,9 +47,7 @@ async def test_containerds_root_is_read_as_containerd_does(command_line: str, fi
         ((100, 5, 0, 0), (100, 5)),
     ],
 )
-def test_the_fuller_disk_counts_and_an_unread_one_is_not_fine(
-    sizes: tuple[int, ...], reported: tuple[int, int]
-) -> None:
+def test_fullest_disk_is_reported_and_unread_disk_is_not_ok(sizes: tuple[int, ...], reported: tuple[int, int]) -> None:
     assert NodeCounters(0.0, 1, 1, 1, *sizes).fullest_disk == reported
 
 
@@ -76,7 +74,7 @@ def test_the_tag_to_pull_again_has_no_digest() -> None:
         ("registry.example/x:1", {"RepoDigests": [f"registry.example/x@{ID}"]}, True),
     ],
 )
-async def test_docker_hub_is_only_asked_about_its_own_images(name: str, details: dict[str, Any], asks: bool) -> None:
+async def test_docker_hub_is_queried_only_for_its_own_images(name: str, details: dict[str, Any], asks: bool) -> None:
     paths: list[str] = []
 
     async def call(method: str, path: str, **_: object) -> object:

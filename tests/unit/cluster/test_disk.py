@@ -1,4 +1,4 @@
-"""What takes room on a node, and what a clean-up would free."""
+"""Disk usage of a node, and what a clean-up would free."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from backends.model import Kind, Snapshot
 from tests.unit.cluster.test_on_fake import cluster_on
 
 GIB = 1 << 30
-ANSWER = {
+RESPONSE = {
     "LayersSize": 9 * GIB,
     "Images": [
         {"Id": "sha256:a", "RepoTags": ["web:2"], "Size": 4 * GIB, "SharedSize": GIB},
@@ -33,30 +33,30 @@ ANSWER = {
 }
 
 
-def test_a_clean_up_leaves_what_is_used_and_what_a_rollback_needs() -> None:
+def test_clean_up_keeps_used_and_rollback_images() -> None:
     # GIVEN a service that was updated from web:1
-    clean_up = CleanUp(frozenset({"done"}), frozenset({"sha256:c"}), {"sha256:b": "a rollback of web goes back to it"})
+    clean_up = CleanUp(frozenset({"done"}), frozenset({"sha256:c"}), {"sha256:b": "a rollback of web needs it"})
     # WHEN a node is measured
-    found = disk_use(ANSWER, Snapshot(), "", clean_up)  # type: ignore[arg-type]
+    use = disk_use(RESPONSE, Snapshot(), "", clean_up)  # type: ignore[arg-type]
     # THEN shared layers count once, and volumes are no part of the clean-up
-    assert (found.images, found.volumes, found.cache) == (9 * GIB, 3 * GIB, 30)
-    assert found.freed == {"cache": (2, 20), "image": (1, 2 * GIB), "container": (1, 7), "volume": (1, GIB)}
-    assert found.frees == 2 * GIB + 27
+    assert (use.images, use.volumes, use.cache) == (9 * GIB, 3 * GIB, 30)
+    assert use.freed == {"cache": (2, 20), "image": (1, 2 * GIB), "container": (1, 7), "volume": (1, GIB)}
+    assert use.frees == 2 * GIB + 27
     # THEN the largest come first, with who uses them
-    told = {one.what: one.used_by or one.keep_reason for one in found.largest}
-    assert next(iter(told)) == "image web:2"
-    assert told["image web:1"] == "a rollback of web goes back to it"
-    assert told["volume data"] == "web"
+    users = {item.what: item.used_by or item.keep_reason for item in use.largest}
+    assert next(iter(users)) == "image web:2"
+    assert users["image web:1"] == "a rollback of web needs it"
+    assert users["volume data"] == "web"
 
 
-async def test_nodes_that_cannot_be_asked_say_why() -> None:
+async def test_unreachable_nodes_report_a_reason() -> None:
     async with FakeServer("demo") as server, cluster_on(server, Kind.NODE) as cluster:
-        found = {one.node: one for one in await query_all(cluster)}
-        assert found["manager-1"].total > GIB
-        assert found["worker-5"].problem == "it is down"
+        by_node = {item.node: item for item in await query_all(cluster)}
+        assert by_node["manager-1"].total > GIB
+        assert by_node["worker-5"].problem == "it is down"
 
 
-def test_recent_build_cache_stays_with_what_it_is_built_on() -> None:
+def test_recent_build_cache_keeps_its_parents() -> None:
     old, recent = {"LastUsedAt": "1970-01-01T00:00:01Z"}, {"LastUsedAt": "1970-01-01T00:00:09Z"}
     records = [
         {"ID": "a", "Size": 1, **old},

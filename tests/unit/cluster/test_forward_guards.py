@@ -20,7 +20,7 @@ from backends.model import EMPTY, Container, Kind
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.forwarding import explicit_ports
 
-linux = pytest.mark.skipif(not peers.SUPPORTED, reason="only Linux tells the user of a socket")
+linux = pytest.mark.skipif(not peers.SUPPORTED, reason="only Linux reports the user of a socket")
 root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
 NOBODY = 65534
 
@@ -61,27 +61,27 @@ async def get(client: socket.socket, port: int) -> bytes:
 async def test_other_users_are_refused_unless_an_option_admits_them(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SUDO_UID", raising=False)
     problems: list[Forward] = []
-    async with toolbox(problems) as (forwards, box):
-        private = await forwards.add(box.key, "toolbox", 80)
+    async with toolbox(problems) as (forwards, container):
+        private = await forwards.add(container.key, "toolbox", 80)
         assert private.access == "root only"
         assert [await get(socket_of(NOBODY), private.local) for _ in range(2)] == [b"", b""]
         assert (forwards.open[private.id].refused, forwards.open[private.id].total, len(problems)) == (2, 0, 1)
-        assert f"of {peers.user_name(NOBODY)} was refused" in problems[0].problem
+        assert f"from {peers.user_name(NOBODY)} was refused" in problems[0].problem
         assert b"simulated page" in await get(socket.socket(), private.local)
 
-        shared = await forwards.add(box.key, "toolbox", 80, all_users=True)
+        shared = await forwards.add(container.key, "toolbox", 80, all_users=True)
         assert shared.access == "every user of this machine"
         assert b"simulated page" in await get(socket_of(NOBODY), shared.local)
 
         monkeypatch.setenv("SUDO_UID", str(NOBODY))
-        under_sudo = await forwards.add(box.key, "toolbox", 80)
+        under_sudo = await forwards.add(container.key, "toolbox", 80)
         assert b"simulated page" in await get(socket_of(NOBODY), under_sudo.local)
 
 
-async def test_other_systems_say_who_can_connect(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_other_platforms_report_access_for_all_users(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(peers, "SUPPORTED", False)
-    async with toolbox() as (forwards, box):
-        assert (await forwards.add(box.key, "toolbox", 80)).access == "every user of this machine"
+    async with toolbox() as (forwards, container):
+        assert (await forwards.add(container.key, "toolbox", 80)).access == "every user of this machine"
 
 
 @contextlib.contextmanager
@@ -114,23 +114,23 @@ def test_the_user_is_known_only_while_the_socket_is_open(
         assert peers.peer_user(peer, local) is None
 
 
-async def test_opening_connects_nowhere_and_finds_swapped_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_opening_does_not_connect_and_detects_swapped_ports(monkeypatch: pytest.MonkeyPatch) -> None:
     async def open_ports(*_: object) -> dict[int, tuple[str, ...]]:
         return {8080: ("0.0.0.0",)}
 
     monkeypatch.setattr(Dialer, "_open_ports", open_ports)
     monkeypatch.setattr(Dialer, "_connect_via", lambda *_: pytest.fail("it connected"))
-    async with toolbox() as (forwards, box):
-        assert (await forwards.add(box.key, "toolbox", 8080)).route
+    async with toolbox() as (forwards, container):
+        assert (await forwards.add(container.key, "toolbox", 8080)).route
         with pytest.raises(PortsSwapped) as swapped:
-            await forwards.add(box.key, "toolbox", 9000, 8080)
+            await forwards.add(container.key, "toolbox", 9000, 8080)
         assert swapped.value.hint.endswith("--port 8080 --local 9000")
         with pytest.raises(Unreachable, match=r"listens on TCP port 9000\.$"):
-            await forwards.add(box.key, "toolbox", 9000, 9001)
+            await forwards.add(container.key, "toolbox", 9000, 9001)
 
 
 async def test_the_old_address_of_a_restarted_container_is_not_dialled(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Dialer, "_connect_via", AsyncMock(side_effect=lambda way: way.address))
+    monkeypatch.setattr(Dialer, "_connect_via", AsyncMock(side_effect=lambda route: route.address))
     monkeypatch.setattr(Dialer, "_addresses", AsyncMock(side_effect=[["old"], ["new"]]))
     cluster = Mock(snapshot=EMPTY)
     cluster.inspect = AsyncMock(side_effect=[{"State": {"Running": True, "Pid": pid}} for pid in (5, 5, 6)])
@@ -138,26 +138,28 @@ async def test_the_old_address_of_a_restarted_container_is_not_dialled(monkeypat
     assert [await dialer.dial() for _ in range(3)] == ["old", "old", "new"]
 
 
-@pytest.mark.parametrize(("pause", "error"), [(0, "wrote more than 4 MiB"), (60, "did not end within")])
-async def test_programs_of_a_container_are_limited(monkeypatch: pytest.MonkeyPatch, pause: int, error: str) -> None:
+@pytest.mark.parametrize(("pause", "error"), [(0, "wrote more than 4 MiB"), (60, "did not finish within")])
+async def test_container_commands_have_size_and_time_limits(
+    monkeypatch: pytest.MonkeyPatch, pause: int, error: str
+) -> None:
     async def read(_: object) -> bytes:
         await asyncio.sleep(pause)
         return bytes(1 << 20)
 
     monkeypatch.setattr(module.RelayPipe, "read", read)
     monkeypatch.setattr(module, "_COMMAND_TIMEOUT", 0.05 if pause else 60)
-    async with toolbox() as (forwards, box):
+    async with toolbox() as (forwards, container):
         with pytest.raises((Unreachable, TimedOut), match=error):
-            await Dialer(forwards._cluster, box, 80)._output("sh", "-c", "true")
+            await Dialer(forwards._cluster, container, 80)._output("sh", "-c", "true")
 
 
-@pytest.mark.parametrize("given", [("80:8080", "", ""), ("", "80", "8080"), ("80", "", "8080")])
-def test_explicit_ports(given: tuple[str, str, str]) -> None:
-    assert explicit_ports(*given) == (80, 8080)
+@pytest.mark.parametrize("ports", [("80:8080", "", ""), ("", "80", "8080"), ("80", "", "8080")])
+def test_explicit_ports(ports: tuple[str, str, str]) -> None:
+    assert explicit_ports(*ports) == (80, 8080)
 
 
 @pytest.mark.parametrize(
-    ("given", "error"),
+    ("ports", "error"),
     [
         (("80", "81", ""), "80 and --port both"),
         (("80:1", "", "2"), "80:1 and --local both"),
@@ -167,6 +169,6 @@ def test_explicit_ports(given: tuple[str, str, str]) -> None:
         (("", "", "80"), "--local needs the container's port"),
     ],
 )
-def test_contradicting_ports_are_refused(given: tuple[str, str, str], error: str) -> None:
+def test_contradicting_ports_are_refused(ports: tuple[str, str, str], error: str) -> None:
     with pytest.raises(ValueError, match=error):
-        explicit_ports(*given)
+        explicit_ports(*ports)

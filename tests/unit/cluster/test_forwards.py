@@ -26,7 +26,7 @@ TABLE = """\
 """
 
 
-def test_what_listens_is_read_from_the_kernels_table() -> None:
+def test_listeners_are_parsed_from_proc_net_tcp() -> None:
     # THEN open connections and the engine's own name server are left out
     assert listeners(TABLE) == {80: ("::",), 8080: ("127.0.0.1", "::1")}
 
@@ -37,8 +37,8 @@ def test_ports(text: str, read: tuple[int, int]) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "0", "65536", "80:", "80:65536", "web", "80/udp", "-1", "٨٠"])
-def test_what_is_no_port_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match="is no port; give PORT or PORT:LOCAL"):
+def test_invalid_port_is_refused(text: str) -> None:
+    with pytest.raises(ValueError, match="is not a valid port; use PORT or PORT:LOCAL"):
         parse_ports(text)
 
 
@@ -53,36 +53,36 @@ def test_the_successor_of_a_replaced_task_takes_over() -> None:
     assert successor(after, old) is new
 
 
-async def test_a_port_is_carried_to_its_container_and_counted() -> None:
+async def test_port_is_forwarded_and_traffic_counted() -> None:
     async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER) as cluster:
-        found = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
+        container = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
         forwards = Forwards(cluster)
         # WHEN a port is forwarded, without a choice of the local one
-        made = await forwards.add(found.key, "toolbox", 80)
+        forward = await forwards.add(container.key, "toolbox", 80)
         # THEN it is on the loopback only, and each connection reaches the container
-        assert made.address == "127.0.0.1"
+        assert forward.address == "127.0.0.1"
         for _ in range(2):
-            reader, writer = await asyncio.open_connection("127.0.0.1", made.local)
+            reader, writer = await asyncio.open_connection("127.0.0.1", forward.local)
             writer.write(b"GET / HTTP/1.1\r\n\r\n")
             assert b"simulated page" in await reader.read()
             writer.close()
-        await until(lambda: forwards.open[made.id].active == 0, "the end of both connections")
-        now = forwards.open[made.id]
+        await until(lambda: forwards.open[forward.id].active == 0, "the end of both connections")
+        now = forwards.open[forward.id]
         assert (now.total, now.sent, now.received > 100, now.problem) == (2, 36, True, "")
         # THEN a taken port is named
-        with pytest.raises(Unreachable, match=rf"port {made.local} cannot be used here: address already in use"):
-            await forwards.add(found.key, "toolbox", 80, made.local)
+        with pytest.raises(Unreachable, match=rf"port {forward.local} cannot be used here: address already in use"):
+            await forwards.add(container.key, "toolbox", 80, forward.local)
         for address in ("192.0.2.1", "no..name"):
-            with pytest.raises(Unreachable, match=rf"^{address} is no address of this machine\.$"):
-                await forwards.add(found.key, "toolbox", 80, address=address)
+            with pytest.raises(Unreachable, match=rf"^{address} is not an address of this machine\.$"):
+                await forwards.add(container.key, "toolbox", 80, address=address)
         # WHEN it is closed THEN nobody listens
-        forwards.end(made.id)
+        forwards.end(forward.id)
         with pytest.raises(ConnectionRefusedError):
-            await asyncio.open_connection("127.0.0.1", made.local)
+            await asyncio.open_connection("127.0.0.1", forward.local)
 
 
-async def test_an_image_without_any_program_gets_a_reason() -> None:
+async def test_image_without_relay_program_reports_reason() -> None:
     async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER) as cluster:
-        found = next(c for c in cluster.snapshot.containers.values() if c.name == "cert-watcher")
+        container = next(c for c in cluster.snapshot.containers.values() if c.name == "cert-watcher")
         with pytest.raises(Unreachable, match="the image has none of socat, nc and bash"):
-            await Forwards(cluster).add(found.key, "cert-watcher", 80)
+            await Forwards(cluster).add(container.key, "cert-watcher", 80)

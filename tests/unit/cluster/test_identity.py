@@ -13,30 +13,30 @@ from backends.api import Interest
 from backends.cluster import EngineCluster
 from backends.errors import WrongEngine
 from backends.model import Container, EventSource, Key, Kind, LinkState, Node, SwarmMembership
-from tests.unit.cluster.scripted import NODE, HandClock, ScriptedEngine, container, populate
+from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, container, populate
 
 WORKER, OTHER = "node-2", "node-3"
 
 
 @dataclass
-class Two:
-    """A manager, and what answers where its worker should."""
+class Pair:
+    """A manager, and the engine found at its worker's address."""
 
     cluster: EngineCluster
     worker: ScriptedEngine
-    clock: HandClock
+    clock: ManualClock
 
     def link(self) -> tuple[LinkState, str]:
-        found = self.cluster.snapshot.links[WORKER]
-        return found.state, found.problem
+        link = self.cluster.snapshot.links[WORKER]
+        return link.state, link.problem
 
     def on(self, node_id: str) -> set[str]:
         return {c.id for c in self.cluster.snapshot.containers.values() if c.node_id == node_id}
 
 
 @asynccontextmanager
-async def two(change: Callable[[ScriptedEngine], None] = lambda _: None) -> AsyncIterator[Two]:
-    clock = HandClock()
+async def engine_pair(change: Callable[[ScriptedEngine], None] = lambda _: None) -> AsyncIterator[Pair]:
+    clock = ManualClock()
     manager, worker = ScriptedEngine(clock), ScriptedEngine(clock, manager=False, node_id=WORKER)
     populate(manager)
     manager.put(Node(id=WORKER, hostname="worker1"), Node(id=OTHER, hostname="worker2"))
@@ -49,7 +49,7 @@ async def two(change: Callable[[ScriptedEngine], None] = lambda _: None) -> Asyn
     cluster.add(WORKER, worker)
     await clock.advance(1.0)
     try:
-        yield Two(cluster, worker, clock)
+        yield Pair(cluster, worker, clock)
     finally:
         await cluster.aclose()
 
@@ -58,91 +58,91 @@ def become(engine: ScriptedEngine, node_id: str, state: str = "active") -> None:
     engine.info_value = replace(engine.info_value, swarm=SwarmMembership(node_id=node_id, state=state))
 
 
-async def test_the_engine_that_was_meant_feeds_its_rows() -> None:
-    async with two() as here:
-        assert here.link() == (LinkState.LIVE, "")
-        assert here.on(WORKER) == {"w0"}
+async def test_expected_engine_supplies_the_nodes_rows() -> None:
+    async with engine_pair() as pair:
+        assert pair.link() == (LinkState.LIVE, "")
+        assert pair.on(WORKER) == {"w0"}
 
 
 @pytest.mark.parametrize(
-    ("node_id", "state", "words"),
+    ("node_id", "state", "message"),
     [
         (OTHER, "active", "the engine of worker2, not of worker1"),
         ("foreign", "active", "of another swarm, not worker1"),
-        ("", "inactive", "in no swarm, not worker1's"),
+        ("", "inactive", "not in a swarm, so it is not worker1's"),
         ("", "locked", "is locked"),
     ],
 )
-async def test_another_engine_is_refused_with_who_it_is(node_id: str, state: str, words: str) -> None:
+async def test_wrong_engine_is_refused_and_identified(node_id: str, state: str, message: str) -> None:
     # GIVEN an address of a node that leads to another engine
-    async with two(lambda engine: become(engine, node_id, state)) as here:
-        # THEN nothing of it is listed, under no name
-        assert here.link()[0] is LinkState.UNREACHABLE
-        assert words in here.link()[1]
-        assert "w0" not in here.cluster.snapshot.containers
-        # THEN nobody is led to it
+    async with engine_pair(lambda engine: become(engine, node_id, state)) as pair:
+        # THEN none of its containers are listed
+        assert pair.link()[0] is LinkState.UNREACHABLE
+        assert message in pair.link()[1]
+        assert "w0" not in pair.cluster.snapshot.containers
+        # THEN no request is routed to it
         with pytest.raises(WrongEngine):
-            await here.cluster.inspect(Key(Kind.VOLUME, f"{WORKER}/data"))
+            await pair.cluster.inspect(Key(Kind.VOLUME, f"{WORKER}/data"))
 
 
-async def test_an_old_entry_of_a_machine_that_joined_anew_is_told_as_such() -> None:
-    async with two() as here:
-        # GIVEN a machine that left and joined anew, and now has two entries of one name
-        here.cluster._primary.engine.put(Node(id="node-2b", hostname="worker1"))  # type: ignore[attr-defined]
-        here.cluster.refresh()
-        await here.clock.advance(3.0)
-        become(here.worker, "node-2b")
-        here.worker.kill()
-        here.worker.revive()
-        await here.clock.advance(6.0)
+async def test_stale_entry_of_rejoined_node_is_reported() -> None:
+    async with engine_pair() as pair:
+        # GIVEN a machine that left and rejoined, and now has two entries with one name
+        pair.cluster._primary.engine.put(Node(id="node-2b", hostname="worker1"))  # type: ignore[attr-defined]
+        pair.cluster.refresh()
+        await pair.clock.advance(3.0)
+        become(pair.worker, "node-2b")
+        pair.worker.kill()
+        pair.worker.revive()
+        await pair.clock.advance(6.0)
         # THEN the old one is not taken for the new one
-        state, problem = here.link()
+        state, problem = pair.link()
         assert state is LinkState.STALE
         assert "another node named worker1" in problem
 
 
-async def test_an_engine_that_becomes_another_node_is_let_go_with_its_rows_as_they_were() -> None:
-    async with two() as here:
+async def test_engine_that_changes_identity_goes_stale() -> None:
+    async with engine_pair() as pair:
         # WHEN the engine joins another swarm while we listen, and has other containers
-        become(here.worker, "foreign")
-        here.worker.put(container("x0"))
-        here.cluster.refresh()
-        await here.clock.advance(90.0)
-        # THEN what was known of the node stays, told as old, and nothing is mixed in
-        assert here.link()[0] is LinkState.STALE
-        assert here.on(WORKER) >= {"w0"}
-        assert not here.on("foreign")
+        become(pair.worker, "foreign")
+        pair.worker.put(container("x0"))
+        pair.cluster.refresh()
+        await pair.clock.advance(90.0)
+        # THEN the node's rows stay, marked as stale, and nothing is mixed in
+        assert pair.link()[0] is LinkState.STALE
+        assert pair.on(WORKER) >= {"w0"}
+        assert not pair.on("foreign")
 
 
 async def test_the_right_engine_is_taken_when_it_comes_back() -> None:
-    async with two(lambda engine: become(engine, OTHER)) as here:
-        become(here.worker, WORKER)
-        await here.clock.advance(10.0)
-        assert here.link() == (LinkState.LIVE, "")
-        assert {c.id for c in here.cluster.snapshot.containers.values() if isinstance(c, Container)} >= {"w0"}
+    async with engine_pair(lambda engine: become(engine, OTHER)) as pair:
+        become(pair.worker, WORKER)
+        await pair.clock.advance(10.0)
+        assert pair.link() == (LinkState.LIVE, "")
+        assert {c.id for c in pair.cluster.snapshot.containers.values() if isinstance(c, Container)} >= {"w0"}
 
 
-async def test_what_several_managers_tell_of_the_swarm_is_there_once() -> None:
+async def test_swarm_events_from_several_managers_are_deduplicated() -> None:
     def manage(engine: ScriptedEngine) -> None:
         engine.info_value = replace(
             engine.info_value, swarm=SwarmMembership(node_id=WORKER, state="active", control_available=True)
         )
 
-    async with two(manage) as here:
-        first: ScriptedEngine = here.cluster._primary.engine  # type: ignore[assignment]
+    async with engine_pair(manage) as pair:
+        first: ScriptedEngine = pair.cluster._primary.engine  # type: ignore[assignment]
         # GIVEN two managers whose clocks differ by 2 s
-        for engine, late in ((here.worker, 2.0), (first, 0.0)):
-            changed = here.clock.now
+        for engine, late in ((pair.worker, 2.0), (first, 0.0)):
+            changed = pair.clock.now
             engine.event("service", "update", "s0", scope="swarm", at=changed)
             engine.event("service", "remove", "s1", scope="swarm", at=changed + 1.0 + late)
             engine.event("container", "die", "c0" if engine is first else "w0", at=changed + late)
-        await here.clock.advance(1.0)
-        told = [(e.type, e.action, e.id) for e in here.cluster.events.tail(100) if e.source is EventSource.ENGINE]
-        # THEN what both told is there once, also where each gave it its own time
-        assert told.count(("service", "update", "s0")) == 1
-        assert told.count(("service", "remove", "s1")) == 1
+        await pair.clock.advance(1.0)
+        events = [(e.type, e.action, e.id) for e in pair.cluster.events.tail(100) if e.source is EventSource.ENGINE]
+        # THEN shared events appear once, even with different timestamps
+        assert events.count(("service", "update", "s0")) == 1
+        assert events.count(("service", "remove", "s1")) == 1
         # THEN what happened on each is there with its node, in the order of time
-        mine = [e for e in here.cluster.events.tail(100) if e.action == "die"]
+        mine = [e for e in pair.cluster.events.tail(100) if e.action == "die"]
         assert [(e.id, e.node_id) for e in mine] == [("c0", NODE), ("w0", WORKER)]
-        times = [e.time for e in here.cluster.events.tail(100)]
+        times = [e.time for e in pair.cluster.events.tail(100)]
         assert times == sorted(times)

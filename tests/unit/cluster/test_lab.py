@@ -1,4 +1,4 @@
-"""LocalCluster on a real swarm: what is done with the plain docker CLI shows."""
+"""EngineCluster on a real swarm: changes made with the docker CLI appear in the snapshot."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ async def until(condition: Callable[[], bool], what: str) -> None:
     end = time.monotonic() + 60.0
     while not condition():
         if time.monotonic() > end:
-            pytest.fail(f"it never came to pass: {what}")
+            pytest.fail(f"timed out waiting for: {what}")
         await asyncio.sleep(0.02)
 
 
@@ -43,11 +43,11 @@ async def watching(lab: Lab) -> AsyncIterator[EngineCluster]:
         await cluster.aclose()
 
 
-async def docker(lab: Lab, *words: str) -> str:
-    return (await asyncio.to_thread(lab.manager.docker, *words)).strip()
+async def docker(lab: Lab, *argv: str) -> str:
+    return (await asyncio.to_thread(lab.manager.docker, *argv)).strip()
 
 
-async def test_a_container_comes_is_killed_and_goes(lab: Lab) -> None:
+async def test_container_start_kill_and_removal_are_tracked(lab: Lab) -> None:
     async with watching(lab) as cluster:
         id = await docker(lab, "run", "-d", "--name", "state-test", "lab/box:1", "sleep", "1000")
         try:
@@ -80,7 +80,7 @@ async def test_a_scaled_service_shows_with_its_tasks(lab: Lab) -> None:
             await docker(lab, "service", "update", "-d", "--replicas", str(before), "web")
 
 
-async def test_a_killed_engine_is_missed_and_comes_back_with_a_gap(lab: Lab) -> None:
+async def test_killed_engine_reconnects_with_a_gap(lab: Lab) -> None:
     async with watching(lab) as cluster:
         await docker(lab, "run", "--rm", "lab/box:1", "true")
         await until(lambda: any(e.action == "destroy" for e in cluster.events.tail(500)), "an event")
@@ -91,10 +91,10 @@ async def test_a_killed_engine_is_missed_and_comes_back_with_a_gap(lab: Lab) -> 
         await until(lambda: cluster.snapshot.link.state is LinkState.LIVE, "the return")
 
         def marks() -> list[str]:
-            found = cluster.events.tail(500)
-            return [e.action for e in found if e.source in (EventSource.STREAM, EventSource.GAP)]
+            events = cluster.events.tail(500)
+            return [e.action for e in events if e.source in (EventSource.STREAM, EventSource.GAP)]
 
         await until(lambda: "gap" in marks(), "the gap: a new process has forgotten the events of the old")
         assert marks().count("ended") >= 1
-        await until(lambda: cluster.snapshot.manager_problem == "", "the swarm's answer")
+        await until(lambda: cluster.snapshot.manager_problem == "", "a manager's response")
     await asyncio.to_thread(lab.wait_ready)

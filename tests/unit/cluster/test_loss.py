@@ -1,4 +1,4 @@
-"""LocalCluster on a scripted engine: loss and return, and a swarm that cannot answer."""
+"""EngineCluster on a scripted engine: lost connections, reconnects, and an unresponsive swarm."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from backends.model import (
     Network,
 )
 from backends.state.feed.engine_status import STOPPING
-from tests.unit.cluster.scripted import NODE, START, HandClock, ScriptedEngine, container, populate, running, state
+from tests.unit.cluster.scripted import NODE, START, ManualClock, ScriptedEngine, container, populate, running, state
 
 
 @pytest.fixture
 def engine() -> ScriptedEngine:
-    made = ScriptedEngine(HandClock())
-    populate(made)
-    return made
+    scripted = ScriptedEngine(ManualClock())
+    populate(scripted)
+    return scripted
 
 
-async def test_a_lost_stream_is_replayed_without_loss_or_doubles(engine: ScriptedEngine) -> None:
+async def test_lost_stream_is_replayed_without_loss_or_duplicates(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
         engine.event("container", "die", "c0", exitCode="1")
         await engine.clock.advance(1.0)
@@ -39,13 +39,13 @@ async def test_a_lost_stream_is_replayed_without_loss_or_doubles(engine: Scripte
         engine.revive()
         await engine.clock.advance(5.0)
         # THEN both are there once, between the marks, and no gap
-        told = [(e.source.value, e.action) for e in cluster.events.tail(20) if e.type != "task"]
-        assert told.count(("engine", "start")) == 1
-        assert told.count(("engine", "pause")) == 1
-        assert told.count(("engine", "die")) == 1
-        assert ("stream", "ended") in told
-        assert ("stream", "back") in told
-        assert not any(source == "gap" for source, _ in told)
+        events = [(e.source.value, e.action) for e in cluster.events.tail(20) if e.type != "task"]
+        assert events.count(("engine", "start")) == 1
+        assert events.count(("engine", "pause")) == 1
+        assert events.count(("engine", "die")) == 1
+        assert ("stream", "ended") in events
+        assert ("stream", "back") in events
+        assert not any(source == "gap" for source, _ in events)
         assert state(cluster) == LinkState.LIVE
 
 
@@ -54,7 +54,7 @@ async def test_a_restart_that_forgot_its_events_leaves_a_gap(engine: ScriptedEng
         engine.event("container", "die", "c0", exitCode="1")
         await engine.clock.advance(1.0)
         engine.kill()
-        engine.ring.clear()
+        engine.event_buffer.clear()
         await engine.clock.advance(2.0)
         engine.revive()
         await engine.clock.advance(8.0)
@@ -76,7 +76,7 @@ async def test_more_events_than_the_engine_keeps_leave_a_gap(engine: ScriptedEng
         assert [e.source for e in cluster.events.tail(400)].count(EventSource.GAP) == 1
 
 
-async def test_all_is_listed_anew_after_a_loss(engine: ScriptedEngine) -> None:
+async def test_everything_is_relisted_after_reconnect(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
         engine.kill()
         await engine.clock.advance(1.0)
@@ -86,7 +86,7 @@ async def test_all_is_listed_anew_after_a_loss(engine: ScriptedEngine) -> None:
         assert "c3" not in cluster.snapshot.containers
 
 
-async def test_waits_grow_and_retry_ends_them(engine: ScriptedEngine) -> None:
+async def test_backoff_grows_and_retry_skips_it(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
         engine.kill()
         await engine.clock.advance(20.0)
@@ -102,7 +102,7 @@ async def test_waits_grow_and_retry_ends_them(engine: ScriptedEngine) -> None:
         assert state(cluster) == LinkState.LIVE
 
 
-async def test_never_answered_is_unreachable(engine: ScriptedEngine) -> None:
+async def test_engine_that_never_responded_is_unreachable(engine: ScriptedEngine) -> None:
     engine.down = Unreachable("No such socket.", hint="Start dockerd.")
     async with running(engine) as cluster:
         assert state(cluster) == LinkState.UNREACHABLE
@@ -119,8 +119,8 @@ async def test_refused_permission_is_denied(engine: ScriptedEngine) -> None:
         assert state(cluster) == LinkState.LIVE
 
 
-async def test_a_worker_is_never_asked_about_the_swarm() -> None:
-    engine = ScriptedEngine(HandClock(), manager=False)
+async def test_worker_gets_no_swarm_requests() -> None:
+    engine = ScriptedEngine(ManualClock(), manager=False)
     populate(engine)
     async with running(engine, seconds=5.0) as cluster:
         assert len(cluster.snapshot.containers) == 5
@@ -134,7 +134,7 @@ async def test_a_worker_is_never_asked_about_the_swarm() -> None:
         assert set(cluster.snapshot.services) == {"s1"}
 
 
-async def test_no_quorum_keeps_what_was_known_and_probes_gently(engine: ScriptedEngine) -> None:
+async def test_lost_quorum_keeps_data_and_polls_slowly(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
         lost = NoQuorum("The swarm has no leader.", status=500)
         for what in ("list service", "list node", "list task", "swarm"):
@@ -144,8 +144,8 @@ async def test_no_quorum_keeps_what_was_known_and_probes_gently(engine: Scripted
         assert set(cluster.snapshot.services) == {"s1"}
         at = engine.clock.now
         await engine.clock.advance(30.0)
-        asked = [w for w in engine.requests(at) if w in engine.fails]
-        assert len(asked) <= 6
+        requests = [w for w in engine.requests(at) if w in engine.fails]
+        assert len(requests) <= 6
         # WHEN the leader is back
         engine.fails.clear()
         await engine.clock.advance(20.0)
@@ -154,7 +154,7 @@ async def test_no_quorum_keeps_what_was_known_and_probes_gently(engine: Scripted
 
 async def test_networks_of_the_swarm_survive_a_lost_quorum(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
-        # GIVEN an engine that leaves them out without a word, and says why in its info only
+        # GIVEN an engine that silently omits them, and reports the reason only in its info
         engine.drop(Key(Kind.NETWORK, "n1"))
         engine.put(Network(id="br", name="bridge", node_id=NODE))
         engine.membership(error="The swarm does not have a leader.")
@@ -173,12 +173,12 @@ async def test_a_hanging_swarm_does_not_hold_up_containers(engine: ScriptedEngin
         assert state(cluster) == LinkState.LIVE
 
 
-async def test_a_swarm_that_times_out_is_trouble_not_loss(engine: ScriptedEngine) -> None:
+async def test_swarm_timeout_is_a_manager_problem_not_a_lost_link(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
         engine.fails = {w: TimedOut("too slow") for w in ("list service", "list node", "swarm", "info")}
         await engine.clock.advance(5.0)
         assert state(cluster) == LinkState.LIVE
-        assert "do not answer" in cluster.snapshot.manager_problem
+        assert "do not respond" in cluster.snapshot.manager_problem
 
 
 async def test_an_engine_that_hangs_goes_stale(engine: ScriptedEngine) -> None:
@@ -190,18 +190,18 @@ async def test_an_engine_that_hangs_goes_stale(engine: ScriptedEngine) -> None:
 
 async def test_leaving_the_swarm_forgets_its_objects_at_once(engine: ScriptedEngine) -> None:
     async with running(engine) as cluster:
-        said: list[str] = []
-        cluster.subscribe(lambda _: said.append(cluster.snapshot.manager_problem))
+        problems: list[str] = []
+        cluster.subscribe(lambda _: problems.append(cluster.snapshot.manager_problem))
         # WHEN it says that it is in no swarm, and takes new connections
         engine.membership(state="inactive", control_available=False, node_id="")
         engine.event("daemon", "reload", "x")
         await engine.clock.advance(1.5)
-        # THEN that is so, and nothing else was said before
+        # THEN its swarm objects are dropped, and no other problem was reported first
         s = cluster.snapshot
         assert s.services == {}
         assert s.nodes == {}
         assert not s.in_swarm
-        assert set(said) <= {"", "This engine is not part of a swarm."}
+        assert set(problems) <= {"", "This engine is not part of a swarm."}
         assert {c.node_id for c in s.containers.values()} == {""}
         assert len(s.containers) == 5
 
@@ -213,7 +213,7 @@ async def test_an_engine_that_is_being_stopped_forgets_nothing(engine: ScriptedE
         engine.membership(state="inactive", control_available=False, node_id="")
         engine.event("daemon", "reload", "x")
         await engine.clock.advance(8.0)
-        # THEN that is said, and not that its managers are lost
+        # THEN it is reported as stopping, not as having lost its managers
         assert cluster.snapshot.link.problem == STOPPING
         assert cluster.snapshot.manager_problem == ""
         engine.kill()
@@ -227,8 +227,8 @@ async def test_an_engine_that_is_being_stopped_forgets_nothing(engine: ScriptedE
         assert cluster.snapshot.link.problem == ""
 
 
-async def test_an_engine_whose_clock_is_set_back_is_believed(engine: ScriptedEngine) -> None:
-    # GIVEN an engine an hour behind what it said before
+async def test_events_apply_after_engine_clock_is_set_back(engine: ScriptedEngine) -> None:
+    # GIVEN an engine whose clock is set back by an hour
     async with running(engine) as cluster:
         died = engine.event("container", "die", "c0", exitCode="1")
         await engine.clock.advance(0.1)
@@ -237,7 +237,7 @@ async def test_an_engine_whose_clock_is_set_back_is_believed(engine: ScriptedEng
             stream.put_nowait([late])
         await engine.clock.advance(0.1)
         assert cluster.snapshot.containers["c1"].state == "exited"
-        # AND its own are listed again
+        # AND its containers are listed again
         at = engine.clock.now
         engine.put(container("c9"))
         await engine.clock.advance(2.0)
@@ -245,16 +245,16 @@ async def test_an_engine_whose_clock_is_set_back_is_believed(engine: ScriptedEng
         assert "c9" in cluster.snapshot.containers
 
 
-async def test_an_address_that_makes_no_sense_is_tried_by_hand_only(engine: ScriptedEngine) -> None:
+async def test_invalid_address_is_only_retried_manually(engine: ScriptedEngine) -> None:
     engine.down = BadAddress("There is no docker context nowhere.")
     async with running(engine) as cluster:
         assert state(cluster) == LinkState.UNREACHABLE
         # WHEN much time goes by
         await engine.clock.advance(120.0)
-        # THEN it was asked once
+        # THEN it was tried once
         assert cluster.snapshot.link.attempt == 1
         assert cluster.snapshot.link.next_try is None
-        # WHEN somebody asks for it
+        # WHEN the user retries
         engine.revive()
         cluster.retry()
         await engine.clock.advance(0.1)

@@ -1,7 +1,6 @@
-"""LocalCluster on the real engine client and the simulated Engine: requests per event, loss, restart.
+"""EngineCluster with the real client and the simulated engine: requests per event, lost connections, restarts.
 
-Counts are exact where they do not depend on time; where an engine is asked once a second, the bound is by the
-time that passed.
+Counts are exact where they do not depend on time; for polling they are bounded by the elapsed time.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ async def until(condition: Callable[[], bool], what: str = "") -> None:
     end = time.monotonic() + DEADLINE
     while not condition():
         if time.monotonic() > end:
-            pytest.fail(f"it never came to pass: {what}")
+            pytest.fail(f"timed out waiting for: {what}")
         await asyncio.sleep(0.01)
 
 
@@ -46,25 +45,25 @@ async def cluster_on(server: FakeServer, *kinds: Kind) -> AsyncIterator[EngineCl
         await cluster.aclose()
 
 
-def told(cluster: EngineCluster, source: EventSource = EventSource.ENGINE) -> list[Event]:
+def events_of(cluster: EngineCluster, source: EventSource = EventSource.ENGINE) -> list[Event]:
     return [e for e in cluster.events.tail(5000) if e.source is source]
 
 
-async def test_a_flood_of_starts_and_ends_causes_no_listing() -> None:
+async def test_flood_of_start_and_die_events_causes_no_listing() -> None:
     async with FakeServer("synthetic", count=100) as server, cluster_on(server, Kind.CONTAINER) as cluster:
         world, host = server.world, server.api.host
-        boxes = list(host.containers.values())
-        # GIVEN a stream that is heard: an engine replays 256 events at most to one that is only being opened
-        world.emit_container(host, boxes[0], "exec_create: first")
-        await until(lambda: any(e.action.startswith("exec_create") for e in told(cluster)), "the first event")
+        containers = list(host.containers.values())
+        # GIVEN an open stream: an engine replays at most 256 events to one that is still opening
+        world.emit_container(host, containers[0], "exec_create: first")
+        await until(lambda: any(e.action.startswith("exec_create") for e in events_of(cluster)), "the first event")
         server.counters.reset()
         # WHEN many containers end and start
         for i in range(250):
-            world.emit_container(host, boxes[i % len(boxes)], "die", exitCode="1")
-            world.emit_container(host, boxes[i % len(boxes)], "start")
-        await until(lambda: sum(1 for e in told(cluster) if e.action == "start") >= 250, "all of them")
+            world.emit_container(host, containers[i % len(containers)], "die", exitCode="1")
+            world.emit_container(host, containers[i % len(containers)], "start")
+        await until(lambda: sum(1 for e in events_of(cluster) if e.action == "start") >= 250, "all of them")
         # AND then something happens that no event describes THEN that is the first request
-        world.emit(host, "network", "connect", "n" * 64, container=boxes[0]["Id"], name="x")
+        world.emit(host, "network", "connect", "n" * 64, container=containers[0]["Id"], name="x")
         await until(lambda: server.counters.requests.get("/containers/json", 0) > 0, "the listing")
         assert server.counters.requests["/containers/json"] == 1
 
@@ -74,7 +73,7 @@ async def test_a_killed_container_shows_at_once() -> None:
         victim = next(c for c in cluster.snapshot.containers.values() if c.state == "running" and not c.task_id)
         await cluster._primary.engine.call("POST", f"/containers/{victim.id}/kill")
         await until(lambda: cluster.snapshot.containers[victim.id].state == "exited", "the end")
-        assert any(e.action == "die" and e.id == victim.id for e in told(cluster))
+        assert any(e.action == "die" and e.id == victim.id for e in events_of(cluster))
 
 
 async def test_a_service_scaled_from_outside_shows_with_its_tasks() -> None:
@@ -91,52 +90,52 @@ async def test_a_service_scaled_from_outside_shows_with_its_tasks() -> None:
         await until(running, "five running tasks")
 
 
-async def test_a_broken_connection_loses_and_doubles_nothing() -> None:
+async def test_broken_connection_loses_and_duplicates_no_events() -> None:
     async with FakeServer("quiet", clock=time.time) as server, cluster_on(server, Kind.CONTAINER) as cluster:
         world, host = server.world, server.api.host
-        boxes = list(host.containers.values())
+        containers = list(host.containers.values())
 
-        def tell(i: int) -> None:
-            world.emit_container(host, boxes[0], f"exec_create: step {i}")
+        def emit(i: int) -> None:
+            world.emit_container(host, containers[0], f"exec_create: step {i}")
 
         for i in range(20):
-            tell(i)
-        await until(lambda: len([e for e in told(cluster) if "step" in e.action]) == 20, "the first twenty")
+            emit(i)
+        await until(lambda: len([e for e in events_of(cluster) if "step" in e.action]) == 20, "the first twenty")
         await server.hang_up()
         await until(lambda: cluster.snapshot.link.state is LinkState.STALE, "the loss")
         for i in range(20, 120):
-            tell(i)
+            emit(i)
         await server.listen()
         cluster.retry()
         await until(lambda: cluster.snapshot.link.state is LinkState.LIVE, "the return")
         for i in range(120, 130):
-            tell(i)
-        await until(lambda: len([e for e in told(cluster) if "step" in e.action]) == 130, "all of them")
-        steps = [e.action for e in told(cluster) if "step" in e.action]
+            emit(i)
+        await until(lambda: len([e for e in events_of(cluster) if "step" in e.action]) == 130, "all of them")
+        steps = [e.action for e in events_of(cluster) if "step" in e.action]
         assert steps == [f"exec_create: step {i}" for i in range(130)]
-        assert told(cluster, EventSource.GAP) == []
-        assert [e.action for e in told(cluster, EventSource.STREAM)] == ["ended", "back"]
+        assert events_of(cluster, EventSource.GAP) == []
+        assert [e.action for e in events_of(cluster, EventSource.STREAM)] == ["ended", "back"]
 
 
 async def test_an_engine_that_forgot_its_events_leaves_a_gap() -> None:
     async with FakeServer("quiet") as server, cluster_on(server, Kind.CONTAINER) as cluster:
         host = server.api.host
         server.world.emit_container(host, next(iter(host.containers.values())), "exec_create: before")
-        await until(lambda: any("before" in e.action for e in told(cluster)), "an event")
+        await until(lambda: any("before" in e.action for e in events_of(cluster)), "an event")
         await server.hang_up()
         await until(lambda: cluster.snapshot.link.state is LinkState.STALE, "the loss")
         host.bus.buffer.clear()
         await server.listen()
         cluster.retry()
-        await until(lambda: len(told(cluster, EventSource.GAP)) == 1, "the gap")
+        await until(lambda: len(events_of(cluster, EventSource.GAP)) == 1, "the gap")
 
 
 @pytest.mark.parametrize("trouble", ["error", "malformed", "cut"])
-async def test_answers_that_cannot_be_used_are_a_state_not_an_end(trouble: str) -> None:
+async def test_unusable_responses_are_reported_and_retried(trouble: str) -> None:
     async with FakeServer("quiet") as server, cluster_on(server, Kind.CONTAINER) as cluster:
         server.faults.set("/images/json", trouble)  # type: ignore[arg-type]
         cluster.watch(Interest(kinds=frozenset({Kind.CONTAINER, Kind.IMAGE})))
-        await until(lambda: cluster.snapshot.link.problem != "", "a problem that is told")
+        await until(lambda: cluster.snapshot.link.problem != "", "the problem")
         assert cluster.snapshot.link.state is LinkState.LIVE
         server.faults.clear()
         await until(lambda: Kind.IMAGE in cluster.snapshot.listed, "the listing")
@@ -163,7 +162,7 @@ async def test_a_stream_of_events_that_is_never_opened_is_noticed() -> None:
     async with FakeServer("synthetic", count=20) as server:
         server.faults.set("/events", "hang")
         async with cluster_on(server, Kind.CONTAINER) as cluster:
-            await until(lambda: "No events arrive" in cluster.snapshot.link.problem, "that it is said")
+            await until(lambda: "No events:" in cluster.snapshot.link.problem, "the problem")
             assert cluster.snapshot.link.state is LinkState.LIVE
             server.faults.clear()
             await until(lambda: not cluster.snapshot.link.problem, "the stream")

@@ -1,4 +1,4 @@
-"""A Swarm of many nodes, none of which is really there: how they are met."""
+"""Connecting to the nodes of a large scripted swarm."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from backends.api import Interest, Transport
 from backends.machines import Machines
 from backends.model import Kind, Node
 from backends.swarm import SwarmCluster
-from tests.unit.cluster.scripted import HandClock, ScriptedEngine, populate
+from tests.unit.cluster.scripted import ManualClock, ScriptedEngine, populate
 
 
-async def test_a_thousand_nodes_are_met_one_beside_the_other() -> None:
+async def test_thousand_nodes_are_added_without_recursion() -> None:
     # GIVEN a manager that knows a thousand nodes
-    clock = HandClock()
+    clock = ManualClock()
     manager = ScriptedEngine(clock)
     populate(manager)
     manager.put(*(Node(id=f"n{number}", hostname=f"n{number}") for number in range(1000)))
@@ -21,9 +21,9 @@ async def test_a_thousand_nodes_are_met_one_beside_the_other() -> None:
 
     def engine_for(transport: Transport) -> ScriptedEngine:
         depths.append(len(inspect.stack(0)))
-        made = ScriptedEngine(clock, node_id="elsewhere")
-        made.kill()
-        return made
+        engine = ScriptedEngine(clock, node_id="elsewhere")
+        engine.kill()
+        return engine
 
     machines = Machines()
     interest = Interest(kinds=frozenset({Kind.NODE, Kind.CONTAINER}))
@@ -33,16 +33,16 @@ async def test_a_thousand_nodes_are_met_one_beside_the_other() -> None:
     try:
         while len(depths) < 1000:
             await clock.advance(0.1)
-        # THEN each is met at the same depth of calls, however many there are
+        # THEN each is added at the same stack depth
         assert max(depths) - min(depths) == 0
         assert len(cluster.snapshot.links) == 1000
     finally:
         await cluster.aclose()
 
 
-async def test_nodes_of_one_host_name_are_told_apart_by_their_addresses() -> None:
+async def test_duplicate_hostnames_are_distinguished_by_address() -> None:
     # GIVEN two machines that were made from one image, and a third one
-    clock = HandClock()
+    clock = ManualClock()
     manager = ScriptedEngine(clock)
     populate(manager)
     manager.put(*(Node(id=f"n{i}", hostname="debian" if i < 2 else "web", address=f"10.0.0.{i}") for i in range(3)))
@@ -50,9 +50,9 @@ async def test_nodes_of_one_host_name_are_told_apart_by_their_addresses() -> Non
     seen: dict[str, list[str]] = {}
 
     def engine_for(transport: Transport) -> ScriptedEngine:
-        made = ScriptedEngine(clock, node_id="elsewhere")
-        made.kill()
-        return made
+        engine = ScriptedEngine(clock, node_id="elsewhere")
+        engine.kill()
+        return engine
 
     interest = Interest(kinds=frozenset({Kind.NODE, Kind.CONTAINER}))
     cluster = SwarmCluster(manager, machines=lambda: machines, engine_for=engine_for, interest=interest)
@@ -61,12 +61,12 @@ async def test_nodes_of_one_host_name_are_told_apart_by_their_addresses() -> Non
     try:
         while len(machines._transports) < 3:
             await clock.advance(0.1)
-        # WHEN it is found out how they are reached
+        # WHEN their SSH targets are resolved
         for node_id, transport in machines._transports.items():
             seen[node_id] = [target.host for target in (await transport._resolve()).targets]
     finally:
         await cluster.aclose()
-    # THEN a name that two have comes after the address
+    # THEN a duplicate name is tried after the address
     assert seen["n0"] == ["10.0.0.0", "debian"]
     assert seen["n1"] == ["10.0.0.1", "debian"]
     assert seen["n2"] == ["web", "10.0.0.2"]

@@ -1,4 +1,4 @@
-"""Which row an endpoint of a network has."""
+"""Rows for the endpoints of a network."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from tui.details.network.endpoint import endpoints_of
 
 @pytest.mark.parametrize(("state", "rows"), [("running", []), ("exited", ["adminer"])])
 def test_a_container_that_has_just_joined_has_one_row(state: str, rows: list[str]) -> None:
-    # GIVEN an endpoint whose container has not told yet that it joined: a stopped one will not
+    # GIVEN an endpoint that its container does not list yet; a stopped container never will
     network = Network(
         id="n", name="labnet", endpoints=(Endpoint(container_id="c", name="adminer", ipv4="10.0.1.9/24"),)
     )
     world = Snapshot(networks={"n": network}, containers={"c": Container(id="c", name="adminer", state=state)})
-    # THEN a row comes when it tells, so that the row does not change under the cursor
+    # THEN a running container gets its row only once it does, so the row does not change under the cursor
     assert [row.name for row in endpoints_of(network, world)] == rows

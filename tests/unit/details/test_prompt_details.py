@@ -1,4 +1,4 @@
-"""Consequences of a value while it is typed: room, stopped tasks, images."""
+"""The preview shown while a value is typed: capacity, stopped tasks, images."""
 
 from __future__ import annotations
 
@@ -26,73 +26,74 @@ def web(snapshot: Snapshot | None = None, **fields: Any) -> tuple[Service, Rende
 
 
 def rows(now: int, cells: int = 76, snapshot: Snapshot | None = None, **fields: Any) -> str:
-    service, moment = web(snapshot, **fields)
-    found = scale_rows(service, now, moment, cells)
-    for row in found:
+    service, ctx = web(snapshot, **fields)
+    lines = scale_rows(service, now, ctx, cells)
+    for row in lines:
         check_line(row)
         assert line_width(row) <= cells
-    return joined(found)
+    return joined(lines)
 
 
-def test_more_tasks_need_room() -> None:
-    # GIVEN a service of two replicas WHEN more are typed THEN where they find room is told
-    assert rows(3) == "room      3 nodes   memory ✓ none reserved   addresses ✓ 250 free"
-    # AND where it is not enough, for how many it is, and what is short
+def test_scaling_up_shows_capacity() -> None:
+    # GIVEN a service with two replicas WHEN a higher number is typed THEN the capacity is shown
+    assert rows(3) == "capacity  3 nodes   memory ✓ none reserved   addresses ✓ 250 free"
+    # AND if it is insufficient, how many fit and which resource is short
     short = rows(12, resources=Resources(reserve_memory=3 * GIB))
-    assert "room      3 nodes   memory ▲ 18 GiB free" in short
-    assert "▲ room for 4 only (memory: 18 GiB free); the rest stays pending" in short
-    # AND what is not known is said so
+    assert "capacity  3 nodes   memory ▲ 18 GiB free" in short
+    assert "▲ capacity for only 4 (memory: 18 GiB free); the rest will stay pending" in " ".join(short.split())
+    # AND unknown values are marked
     base = world()
     listed: dict[Kind, float] = {kind: at for kind, at in base.listed.items() if kind is not Kind.TASK}
     unread = replace(base, listed=MappingProxyType(listed))
     assert "memory ?" in rows(3, snapshot=unread, resources=Resources(reserve_memory=GIB))
 
 
-def test_no_node_at_all() -> None:
-    # GIVEN a constraint that no node meets THEN that is the answer
-    assert "▲ no node has room for one more" in rows(3, constraints=("node.labels.none==x",))
+def test_scaling_up_without_eligible_nodes() -> None:
+    # GIVEN a constraint that no node meets THEN that is shown
+    assert "▲ no node has capacity for another task" in rows(3, constraints=("node.labels.none==x",))
     empty: Snapshot = replace(world(), nodes=MappingProxyType({}))
     assert "no nodes known" in rows(3, snapshot=empty)
 
 
-def test_fewer_tasks_stop_somewhere() -> None:
-    # GIVEN two replicas WHEN one is too many THEN which may stop is told, and who chooses
-    assert rows(1) == "stops     1 of the 2 tasks on mgr and w1; the swarm chooses which"
+def test_scaling_down_shows_stopped_tasks() -> None:
+    # GIVEN two replicas WHEN scaled down THEN the tasks that stop are shown
+    assert rows(1) == "stops     web.2 on w1"
     assert rows(0) == "stops     all 2 tasks on mgr and w1"
     # AND replicas without a task go first
     assert rows(2, replicas=5) == "stops     no running task"
-    assert rows(1, replicas=5).startswith("stops     1 of the 2 tasks")
-    # AND tasks that were not read yet are not taken for none
+    assert rows(1, replicas=5) == "stops     web.2 on w1"
+    # AND tasks that are not loaded yet do not count as zero
     assert rows(0, snapshot=replace(world(), tasks={}, listed={})) == "stops     up to 2 tasks"
-    # AND a narrow prompt wraps the sentence
-    assert rows(1, cells=50).endswith("chooses which")
+    # AND a narrow prompt wraps the message
+    assert rows(0, cells=30).splitlines()[1].endswith("w1")
 
 
-@pytest.mark.parametrize(("was", "now", "said"), [(3, 5, "+2 tasks; nothing restarts"), (3, 2, "−1 task"), (3, 3, "")])
-def test_the_effect_of_a_number(was: int, now: int, said: str) -> None:
-    # GIVEN two numbers THEN the difference is said
-    assert effect(was, now) == said
+@pytest.mark.parametrize(
+    ("was", "now", "expected"), [(3, 5, "+2 tasks; nothing restarts"), (3, 2, "−1 task"), (3, 3, "")]
+)
+def test_effect_of_a_new_replica_count(was: int, now: int, expected: str) -> None:
+    assert effect(was, now) == expected
 
 
 def test_images_are_offered_by_tag() -> None:
-    # GIVEN images of this node and another, and one that it had before
-    service, moment = web()
+    # GIVEN images on two nodes, and the service's previous image
+    service, ctx = web()
     images = [
         Image(image_id="a", node_id="mgr", tags=("shop/web:2", "shop/web:1"), created=NOW - 10_800),
         Image(image_id="b", node_id="w1", tags=("shop/web:2",), created=NOW - 20_000),
         Image(image_id="c", node_id="mgr", tags=("nginx:1",)),
     ]
-    found = tags(service, "shop/web:1", images, moment)
-    # THEN the one of before comes first, the rest by name, and the one it has is left out
-    assert [(one.reference, one.shown, one.description) for one in found] == [
-        ("shop/web:0", "0", "before this one"),
-        ("shop/web:2", "2", "made 3 h ago, on 2 nodes"),
+    suggestions = tags(service, "shop/web:1", images, ctx)
+    # THEN the previous image comes first, the rest by name, and the current one is omitted
+    assert [(tag.reference, tag.shown, tag.description) for tag in suggestions] == [
+        ("shop/web:0", "0", "previous image"),
+        ("shop/web:2", "2", "created 3 h ago, on 2 nodes"),
     ]
-    # WHEN another name is typed THEN what begins so
-    assert [one.reference for one in tags(service, "ngi", images, moment)] == ["nginx:1"]
+    # WHEN another name is typed THEN it is matched as a prefix
+    assert [tag.reference for tag in tags(service, "ngi", images, ctx)] == ["nginx:1"]
 
 
-def test_what_a_new_image_costs() -> None:
+def test_rollout_estimate_and_failure_policy() -> None:
     # GIVEN a service with a policy and a last rollout
     last = UpdateStatus(state="completed", started=NOW - 100, completed=NOW - 59)
     service, _ = web(update=last, update_config=RolloutConfig(parallelism=1))
@@ -108,10 +109,10 @@ def test_what_a_new_image_costs() -> None:
     assert failure_policy_text(web(mode=Mode.REPLICATED_JOB)[0], "^l") == "a job is not rolled back"
 
 
-def test_hostile_names_stay_in_their_place() -> None:
+def test_hostile_image_tags_are_offered_verbatim() -> None:
     # GIVEN tags and nodes that no engine should have
-    service, moment = web()
+    service, ctx = web()
     name = "shop/web:[red]\x1b[31m"
-    found = tags(service, "shop/web:1", [Image(image_id="a", node_id="mgr", tags=(name,))], moment)
-    assert [one.reference for one in found] == ["shop/web:0", name]
-    assert by_id(*moment.snapshot.nodes.values())
+    suggestions = tags(service, "shop/web:1", [Image(image_id="a", node_id="mgr", tags=(name,))], ctx)
+    assert [tag.reference for tag in suggestions] == ["shop/web:0", name]
+    assert by_id(*ctx.snapshot.nodes.values())

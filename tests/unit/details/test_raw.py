@@ -1,4 +1,4 @@
-"""YAML and JSON of one object, and what values mean."""
+"""YAML and JSON of one object, with annotated values."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ DOCUMENT: Json = {
 }
 
 
-def test_meanings_stand_behind_values_and_are_not_part_of_the_text() -> None:
+def test_annotations_are_shown_but_not_copied() -> None:
     # GIVEN a document with times, lengths, sizes and the id of a network that is known
     network = Network(id="k3w9q1x7mz0vbn2ck3w9q1x7m", name="shop_backend")
     snapshot = Snapshot(networks={network.id: network})
@@ -43,7 +43,7 @@ def test_meanings_stand_behind_values_and_are_not_part_of_the_text() -> None:
 
 
 @pytest.mark.parametrize("form", ["yaml", "json"])
-def test_every_line_of_the_text_is_a_line_of_the_picture(form: str) -> None:
+def test_rendered_lines_match_text_lines(form: str) -> None:
     raw = render(DOCUMENT, EMPTY, 0.0, form=form)
     rows = raw.text.rstrip("\n").split("\n")
     assert len(rows) == len(raw.lines)

@@ -1,4 +1,4 @@
-"""Rollouts in words and pictures, at every width, whatever names and errors hold."""
+"""Rollout details and timelines at every width, including hostile names and errors."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ from tui.tables.spec import Detail, RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 
-PLACE = Location("rollout", (Key(Kind.SERVICE, "s-api"),))
+LOCATION = Location("rollout", (Key(Kind.SERVICE, "s-api"),))
 
 
 def at(snapshot: Snapshot, now: float = NOW) -> RenderContext:
     return RenderContext(snapshot, now)
 
 
-def stand(snapshot: Snapshot, now: float = NOW) -> Rollout:
+def rollout_of(snapshot: Snapshot, now: float = NOW) -> Rollout:
     return rollout(snapshot.services["s-api"], snapshot, now)
 
 
@@ -82,35 +82,35 @@ WORLDS: dict[str, Callable[[], Snapshot]] = {
 def test_everything_renders_within_its_width(name: str, cells: int) -> None:
     # GIVEN any rollout
     snapshot = WORLDS[name]()
-    run, moment = stand(snapshot), at(snapshot)
+    run, ctx = rollout_of(snapshot), at(snapshot)
     # WHEN head, timeline and details are rendered THEN nothing is wider than it may be, and the head keeps its height
-    head, small = head_lines(run, moment, cells), compact_lines(run, moment, cells)
+    head, small = head_lines(run, ctx, cells), compact_lines(run, ctx, cells)
     assert (len(head), len(small)) == (6, 3)
-    rows, _ = timeline(run, moment, cells, 9, (500, ""))
+    rows, _ = timeline(run, ctx, cells, 9, (500, ""))
     assert len(rows) in (0, 9)
-    found = list(ROLLOUT.rows(snapshot, PLACE))[:20]
+    table_rows = list(ROLLOUT.rows(snapshot, LOCATION))[:20]
     assert ROLLOUT.detail is not None
-    details = [ROLLOUT.detail(row, moment, cells) for row in found]
+    details = [ROLLOUT.detail(row, ctx, cells) for row in table_rows]
     for row in (*head, *small, *rows, *(line for one in details for line in (*one.lines, *one.compact))):
         check_line(row)
         assert line_width(row) <= cells
     assert all(len(one.compact) <= 6 for one in details)
 
 
-def test_the_head_tells_the_whole_story() -> None:
+def test_header_summarizes_the_rollout() -> None:
     # GIVEN a rollout midway
-    text = joined(head_lines(stand(midway()), at(midway()), 150))
+    text = joined(head_lines(rollout_of(midway()), at(midway()), 150))
     assert "◐ updating      shop/api:1 → shop/api:2" in text
     assert ", 43 s      about 2 min 9 s left" in text
     assert "1 of 4 on the new image" in text
     assert "1 failure of 1 allowed before rollback" in text
-    assert "1 ✓ new    2 ◐ again  3 ○ old    4 ○ old" in text
+    assert "1 ✓ new    2 ◐ retry  3 ○ old    4 ○ old" in text
     assert REJECTED in text
 
 
-def test_a_rollback_says_what_was_given_up_and_why() -> None:
+def test_rollback_shows_abandoned_image_and_error() -> None:
     # GIVEN a service that was rolled back by the engine
-    text = joined(head_lines(stand(rolled_back()), at(rolled_back()), 150))
+    text = joined(head_lines(rollout_of(rolled_back()), at(rolled_back()), 150))
     assert "▲ rolled back      shop/api:2 → back to shop/api:1" in text
     assert f"api was rolled back: the change failed. {REJECTED}" in text
     assert "4 of 4 back on shop/api:1" in text
@@ -118,52 +118,51 @@ def test_a_rollback_says_what_was_given_up_and_why() -> None:
 
 
 @pytest.mark.parametrize(
-    ("action", "ratio", "failed", "said"),
+    ("action", "ratio", "failed", "expected"),
     [
-        ("pause", 0.0, 0, "the first failure pauses it"),
-        ("rollback", 0.0, 0, "the first failure rolls it back"),
+        ("pause", 0.0, 0, "the first failure pauses the update"),
+        ("rollback", 0.0, 0, "the first failure triggers a rollback"),
         ("rollback", 0.5, 0, "no failure of 2 allowed before rollback"),
         ("pause", 0.5, 1, "1 failure of 2 allowed before pause"),
         ("continue", 0.0, 0, "continues on failure"),
         ("continue", 0.0, 1, "1 failure; continues on failure"),
     ],
 )
-def test_failures_are_told_against_what_is_allowed(action: str, ratio: float, failed: int, said: str) -> None:
-    # GIVEN a policy and so many failures THEN one sentence part says how near it is
+def test_failures_are_compared_with_the_allowed_ratio(action: str, ratio: float, failed: int, expected: str) -> None:
     policy = RolloutConfig(failure_action=action, max_failure_ratio=ratio)
     tasks = [new(1, "rejected")] if failed else [old(1)]
-    run = stand(world(*tasks, old(2), old(3), old(4), update_config=policy))
-    assert plain(failures_line(run)) == said
+    run = rollout_of(world(*tasks, old(2), old(3), old(4), update_config=policy))
+    assert plain(failures_line(run)) == expected
 
 
-def test_errors_stand_whole_below_their_try_and_once() -> None:
+def test_error_is_shown_once_below_its_attempt() -> None:
     # GIVEN two replicas that failed with one error
     snapshot = world(
         gone(1), new(1, "rejected"), new(1, "ready", 1), gone(2), new(2, "rejected"), new(2, "ready", 1), old(3), old(4)
     )
-    moment = at(snapshot)
-    rows = attempts(stand(snapshot))
-    # THEN the first tells it, the second points there
+    ctx = at(snapshot)
+    rows = attempts(rollout_of(snapshot))
+    # THEN the first shows it, the second refers to the first
     assert [(r.slot, str(r.step), r.number, r.first) for r in rows[:4]] == [
         (1, "failed", 1, True),
-        (1, "again", 2, False),
+        (1, "retrying", 2, False),
         (2, "failed", 1, True),
-        (2, "again", 2, False),
+        (2, "retrying", 2, False),
     ]
     assert ROLLOUT.under is not None
-    assert [plain(row) for row in ROLLOUT.under(rows[0], moment, 90)] == [REJECTED]
-    assert [plain(row) for row in ROLLOUT.under(rows[2], moment, 90)] == ["same error as slot 1"]
-    assert "attempt 2" in plain(ROLLOUT.under(rows[1], moment, 90)[0])
+    assert [plain(row) for row in ROLLOUT.under(rows[0], ctx, 90)] == [REJECTED]
+    assert [plain(row) for row in ROLLOUT.under(rows[2], ctx, 90)] == ["same error as slot 1"]
+    assert "attempt 2" in plain(ROLLOUT.under(rows[1], ctx, 90)[0])
 
 
-def test_a_try_is_described_with_its_last_words_and_the_policy() -> None:
-    # GIVEN the try that failed, and the end of its log
-    run = stand(midway())
-    lane = run.replicas[1]
+def test_attempt_detail_shows_last_log_lines_and_policy() -> None:
+    # GIVEN the failed attempt and the end of its log
+    run = rollout_of(midway())
+    replica = run.replicas[1]
 
-    def described(words: LastLogLines) -> Detail:
-        moment = replace(at(midway()), last_logs={lane.failed_attempts[0].id: words})
-        return attempt_detail(lane, lane.failed_attempts[0], 1, run, moment, 60)
+    def described(last_lines: LastLogLines) -> Detail:
+        ctx = replace(at(midway()), last_logs={replica.failed_attempts[0].id: last_lines})
+        return attempt_detail(replica, replica.failed_attempts[0], 1, run, ctx, 60)
 
     detail = described(LastLogLines(("starting", "no route to db")))
     text = joined(detail.lines)
@@ -178,9 +177,9 @@ def test_a_try_is_described_with_its_last_words_and_the_policy() -> None:
 
 
 def test_the_timeline_grows_in_a_fixed_frame() -> None:
-    # GIVEN a rollout at two moments
+    # GIVEN a rollout at two points in time
     def rows(now: float) -> list[str]:
-        run = stand(midway(), now)
+        run = rollout_of(midway(), now)
         return [plain(row) for row in timeline(run, at(midway(), now), 100, 7)[0]]
 
     early, late = rows(NOW), rows(NOW + 4)
@@ -192,7 +191,7 @@ def test_the_timeline_grows_in_a_fixed_frame() -> None:
     assert "1   ━ starting   ━ 2 running   ✗ failed" in early[-1]
 
 
-def test_a_scale_holds_what_it_is_made_for() -> None:
+def test_time_scale_covers_the_whole_rollout() -> None:
     # GIVEN rollouts of a second up to a week THEN the whole of each is in the frame
     for length in (1.0, 43.0, 600.0, 86_400.0, 600_000.0):
         scale = Scale(NOW, NOW + length, 90)
@@ -201,15 +200,15 @@ def test_a_scale_holds_what_it_is_made_for() -> None:
     assert tag("shop/api@sha256:" + "ab" * 32) == "abababababab"
 
 
-def test_the_list_of_rollouts_has_what_moves_first() -> None:
-    # GIVEN three services: one that is done lately, one that updates, one that nobody touched
+def test_active_rollouts_are_listed_first() -> None:
+    # GIVEN three services: one recently updated, one updating, one unchanged
     base = midway()
     service = base.services["s-api"]
     done = msgspec.structs.replace(service, id="a-done", name="done", update=None, updated=NOW - 60, replicas=0)
     still = msgspec.structs.replace(done, id="a-still", name="still", updated=NOW - 1e6)
     snapshot = replace(base, services=by_id(done, still, service))
     rows = list(ROLLOUTS.rows(snapshot, Location("rollouts")))
-    # THEN two are listed, and what goes on comes first
+    # THEN two are listed, the active one first
     assert sorted(row.name for row in rows) == ["api", "done"]
     sort = next(column.sort for column in ROLLOUTS.columns if column.id == "state")
     assert sort is not None
@@ -223,40 +222,40 @@ def as_line(cell: Any) -> tuple[tuple[str, str], ...]:
     return ((cell, ""),) if isinstance(cell, str) else cell
 
 
-def test_a_change_of_another_service_touches_nothing() -> None:
-    # GIVEN the list of one rollout WHEN tasks of others change THEN no row is made anew
+def test_change_of_another_service_affects_no_rows() -> None:
+    # GIVEN the list of one rollout WHEN tasks of other services change THEN no row is rebuilt
     snapshot = midway()
     other = Task(id="x", service_id="other")
     snapshot = replace(snapshot, tasks=MappingProxyType({**snapshot.tasks, "x": other}))
     assert ROLLOUT.affected is not None
-    assert ROLLOUT.affected(snapshot, PLACE, Changes(keys=frozenset({other.key}))) == ()
-    assert ROLLOUT.affected(snapshot, PLACE, Changes(keys=frozenset({Key(Kind.TASK, "old3")}))) is None
+    assert ROLLOUT.affected(snapshot, LOCATION, Changes(keys=frozenset({other.key}))) == ()
+    assert ROLLOUT.affected(snapshot, LOCATION, Changes(keys=frozenset({Key(Kind.TASK, "old3")}))) is None
 
 
-def test_health_is_told_where_the_container_is_known() -> None:
+def test_health_is_shown_for_known_containers() -> None:
     # GIVEN a container of a replica with a health check
     snapshot = midway()
     task = msgspec.structs.replace(snapshot.tasks["new1-0"], container_id="c1")
-    box = Container(id="c1", name="api.1", node_id="w1", state="running", health="healthy")
-    snapshot = replace(snapshot, tasks=MappingProxyType({**snapshot.tasks, task.id: task}), containers=by_id(box))
-    table = rollout_table(lambda s, _: stand(s))
-    row = table.row(snapshot, PLACE, task.key) if table.row else None
+    container = Container(id="c1", name="api.1", node_id="w1", state="running", health="healthy")
+    snapshot = replace(snapshot, tasks=MappingProxyType({**snapshot.tasks, task.id: task}), containers=by_id(container))
+    table = rollout_table(lambda s, _: rollout_of(s))
+    row = table.row(snapshot, LOCATION, task.key) if table.row else None
     column = next(c for c in table.columns if c.id == "health")
     assert row is not None
     assert plain(as_line(column.cell(row, at(snapshot)))) == "● healthy"
 
 
-def test_images_of_two_repositories_with_one_tag_are_told_apart() -> None:
+def test_same_tag_in_another_repository_shows_the_name() -> None:
     # GIVEN a change of the image to another repository with the same tag
     base = midway()
     service = msgspec.structs.replace(base.services["s-api"], image="lab/nope:2", previous_image="shop/api:2")
     task = Task(id="t-new", service_id="s-api", slot=1, state="rejected", image="lab/nope:2", created=NOW)
     changed = replace(base, services=MappingProxyType({**base.services, "s-api": service}))
-    row = msgspec.structs.replace(attempts(stand(base))[0], task=task)
-    # WHEN its try is listed THEN the name stands with the tag
+    row = msgspec.structs.replace(attempts(rollout_of(base))[0], task=task)
+    # WHEN its attempt is listed THEN the name is shown with the tag
     image = next(column for column in ROLLOUT.columns if column.id == "image")
     assert image.cell(row, at(changed)) == (("nope:2", ""),)
-    # AND of one repository the tag is enough
+    # AND within one repository the tag is enough
     service = msgspec.structs.replace(service, previous_image="lab/nope:1")
     changed = replace(base, services=MappingProxyType({**base.services, "s-api": service}))
     assert image.cell(row, at(changed)) == (("2", ""),)

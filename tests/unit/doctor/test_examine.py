@@ -1,4 +1,4 @@
-"""The examination as a whole, on the demo's swarm, and what is kept of it."""
+"""Complete doctor runs on the demo swarm, and their saved history."""
 
 from __future__ import annotations
 
@@ -14,25 +14,30 @@ from backends.model import EngineInfo, Snapshot
 from tui import cli
 
 
-def _doctor(capfd: pytest.CaptureFixture[str], *words: str) -> tuple[int, list[dict[str, object]]]:
-    code = cli.main([*words, "doctor", "--json"])
+def _doctor(capfd: pytest.CaptureFixture[str], *argv: str) -> tuple[int, list[dict[str, object]]]:
+    code = cli.main([*argv, "doctor", "--json"])
     return code, [json.loads(line) for line in capfd.readouterr().out.splitlines()]
 
 
-def test_scripts_get_an_object_per_finding_and_a_code(capfd: pytest.CaptureFixture[str]) -> None:
-    code, found = _doctor(capfd, "--demo")
+def test_json_has_one_object_per_finding(capfd: pytest.CaptureFixture[str]) -> None:
+    code, records = _doctor(capfd, "--demo")
     assert code == 1
-    by_cause = {one["cause"]: one for one in found if "cause" in one}
+    by_cause = {record["cause"]: record for record in records if "cause" in record}
     assert by_cause["vxlan-blocked"]["where"] == {"node": "", "from": "manager-1", "to": "worker-1"}
-    assert by_cause["no-common-network"]["mend"] == "docker service update --network-add shop_backend shop_web"
+    fault = by_cause["no-common-network"]
+    assert fault["fix"] == "docker service update --network-add shop_backend shop_web"
+    # THEN the released field names still work
+    assert (fault["mend"], fault["mend_on"], fault["sentence"]) == (fault["fix"], fault["fix_on"], fault["message"])
 
 
 @pytest.mark.parametrize(("scene", "code"), [("empty", 0), ("worker", 3), ("no-quorum", 3)])
-def test_a_healthy_swarm_is_0_and_no_answer_3(capfd: pytest.CaptureFixture[str], scene: str, code: int) -> None:
+def test_exit_code_is_0_when_healthy_and_3_when_unknown(
+    capfd: pytest.CaptureFixture[str], scene: str, code: int
+) -> None:
     assert _doctor(capfd, "--scene", scene) == (code, [])
 
 
-def test_earlier_examinations_tell_since_when_something_is_wrong(tmp_path: Path) -> None:
+def test_history_gives_first_seen_time(tmp_path: Path) -> None:
     # GIVEN a finding that came, went and came again
     path, snapshot = tmp_path / "doctor.json", Snapshot(engine=EngineInfo(id="e"))
     wrong = (NetworkFault(FaultCause.MTU, "Full packets are lost."),)
@@ -46,7 +51,7 @@ def test_earlier_examinations_tell_since_when_something_is_wrong(tmp_path: Path)
     assert load_runs(path, Snapshot(engine=EngineInfo(id="other"))) == ()
 
 
-def test_a_damaged_file_is_no_history(tmp_path: Path) -> None:
+def test_damaged_history_file_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "doctor.json"
     path.write_text("{")
     assert load_runs(path, Snapshot()) == ()

@@ -1,6 +1,6 @@
-"""A stand-in for an engine that misbehaves on demand: raw answers on a unix socket, byte by byte as a test says.
+"""An engine double that sends raw, scripted responses on a unix socket.
 
-The simulated Engine (``backends.fake``) behaves; this one is for what real ones do on bad days.
+The simulated engine (``backends.fake``) behaves correctly; this one is for testing failures.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from backends.engine.limits import Timeouts
 from backends.engine.prefetch import Prefetch
 from backends.transport.base import transport_for
 
-#: Default answers to ``GET /version`` and ``GET /info``.
+#: Default responses to ``GET /version`` and ``GET /info``.
 VERSION = {"ApiVersion": "1.45", "MinAPIVersion": "1.24", "Version": "26.1.5"}
 INFO = {"ID": "e1", "Name": "node-1", "Swarm": {"NodeID": "n1", "LocalNodeState": "active", "ControlAvailable": True}}
 
 
 @dataclass
 class Exchange:
-    """Request, with the means to answer it."""
+    """A request, with methods to respond to it."""
 
     method: str
     target: str
@@ -42,13 +42,13 @@ class Exchange:
         await self.writer.drain()
 
     async def reply(self, body: object, status: int = 200, kind: str = "application/json") -> None:
-        """A whole answer; anything but bytes becomes JSON."""
+        """Sends a complete response; anything but bytes is encoded as JSON."""
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
         head = f"HTTP/1.1 {status} X\r\nContent-Type: {kind}\r\nContent-Length: {len(data)}\r\n\r\n"
         await self.send(head.encode() + data)
 
-    async def begin_chunks(self, kind: str = "application/json") -> None:
-        """The header of an endless answer."""
+    async def start_chunked(self, kind: str = "application/json") -> None:
+        """Sends the headers of a chunked response."""
         await self.send(f"HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nTransfer-Encoding: chunked\r\n\r\n".encode())
 
     async def chunk(self, data: bytes) -> None:
@@ -56,13 +56,13 @@ class Exchange:
         await self.send(b"%x\r\n%s\r\n" % (len(data), data))
 
     async def hang(self) -> None:
-        """Waits until the client goes away."""
+        """Waits until the client disconnects."""
         with contextlib.suppress(OSError):
             while await self.reader.read(4096):
                 pass
 
     async def drop(self) -> None:
-        """Closes the connection as it is."""
+        """Closes the connection abruptly."""
         self.writer.close()
 
 
@@ -71,7 +71,7 @@ Handler = Callable[[Exchange], Awaitable[None]]
 
 @dataclass
 class EngineDouble:
-    """Routes are ``"METHOD /path"`` without version and query; ``requests`` lists them as they came, with both."""
+    """Routes are ``"METHOD /path"`` without version and query; ``requests`` records requests with both."""
 
     socket_path: str
     routes: dict[str, Handler] = field(default_factory=dict)
@@ -81,11 +81,11 @@ class EngineDouble:
     connections: int = 0
 
     def on(self, route: str, handler: Handler) -> None:
-        """Answers ``route`` by ``handler``."""
+        """Registers a handler for ``route``."""
         self.routes[route] = handler
 
     def replies(self, route: str, body: object, status: int = 200) -> None:
-        """Answers ``route`` with ``body``."""
+        """Responds to ``route`` with ``body``."""
 
         async def handler(exchange: Exchange) -> None:
             await exchange.reply(body, status)
@@ -118,14 +118,14 @@ class EngineDouble:
         writer.close()
 
     def spec(self) -> EndpointSpec:
-        """Its endpoint."""
+        """Returns the double's endpoint."""
         return EndpointSpec(f"unix://{self.socket_path}")
 
     @contextlib.asynccontextmanager
     async def engine(
         self, timeouts: Timeouts | None = None, prefetch: Prefetch | None = None
     ) -> AsyncIterator[SdkEngine]:
-        """A connected engine on it."""
+        """Yields a client that is connected to the double."""
         engine = SdkEngine(transport_for(self.spec()), timeouts=timeouts, prefetch=prefetch, clock=lambda: 1_000_000.0)
         try:
             await engine.connect()
@@ -136,7 +136,7 @@ class EngineDouble:
 
 @contextlib.asynccontextmanager
 async def engine_double() -> AsyncIterator[EngineDouble]:
-    """Starts a double that answers ``/version`` and ``/info``, on a socket of its own."""
+    """Starts a double that serves ``/version`` and ``/info`` on a temporary socket."""
     with tempfile.TemporaryDirectory(prefix="dnet-double-") as folder:
         double = EngineDouble(str(Path(folder) / "engine.sock"))
         double.replies("GET /version", VERSION)

@@ -1,4 +1,4 @@
-"""Requests: paths, time limits, and what a broken engine becomes."""
+"""Engine client requests: paths, timeouts and error mapping."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
-from backends.engine.paths import family, inspection
+from backends.engine.paths import inspection, path_template
 from backends.errors import (
     ApiError,
     BackendError,
@@ -51,7 +51,7 @@ async def test_connect_negotiates_the_highest_version() -> None:
         (b"<html>", BadResponse),
     ],
 )
-async def test_what_is_no_engine_of_ours_is_refused(body: object, kind: type[BackendError]) -> None:
+async def test_invalid_or_unsupported_version_is_rejected(body: object, kind: type[BackendError]) -> None:
     async with engine_double() as double:
         double.replies("GET /version", body)
         with pytest.raises(kind):
@@ -66,14 +66,14 @@ async def test_a_missing_socket_is_unreachable(tmp_path: Path) -> None:
     await engine.aclose()
 
 
-async def test_before_connect_there_is_no_connection(tmp_path: Path) -> None:
+async def test_request_before_connect_raises_disconnected(tmp_path: Path) -> None:
     engine = SdkEngine(transport_for(EndpointSpec(f"unix://{tmp_path}/none")))
     with pytest.raises(Disconnected):
         await engine.inspect(Key(Kind.NODE, "n"))
     await engine.aclose()
 
 
-async def test_a_listing_carries_the_node_and_uses_filters() -> None:
+async def test_listing_sets_the_node_id_and_sends_filters() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("GET /containers/json", [{"Id": "c1", "Names": ["/web"], "Image": "i", "State": "running"}])
         (container,) = await engine.list(Kind.CONTAINER, {"label": ["a=b"]})
@@ -84,7 +84,7 @@ async def test_a_listing_carries_the_node_and_uses_filters() -> None:
         )
 
 
-async def test_services_come_with_their_counts() -> None:
+async def test_service_listing_requests_task_counts() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("GET /services", [])
         await engine.list(Kind.SERVICE)
@@ -126,8 +126,8 @@ def test_stacks_cannot_be_inspected() -> None:
         ("/info", "/info"),
     ],
 )
-def test_requests_are_counted_by_what_they_ask(path: str, name: str) -> None:
-    assert family(path) == name
+def test_paths_are_grouped_into_families(path: str, name: str) -> None:
+    assert path_template(path) == name
 
 
 async def test_connections_are_kept_alive() -> None:
@@ -141,9 +141,9 @@ async def test_connections_are_kept_alive() -> None:
         assert double.connections == before
 
 
-async def test_a_chunked_answer_is_read_whole() -> None:
+async def test_chunked_response_is_read_completely() -> None:
     async def chunks(exchange: Exchange) -> None:
-        await exchange.begin_chunks()
+        await exchange.start_chunked()
         for piece in (b'{"ID"', b': "n', b'1"}', b""):
             await exchange.chunk(piece)
 
@@ -166,7 +166,7 @@ async def test_requests_and_bytes_are_counted() -> None:
         assert budget.by_path["/nodes/{id}"] == 1
 
 
-async def test_a_refusal_keeps_the_engines_words() -> None:
+async def test_api_error_keeps_the_original_message() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("GET /nodes/n1", {"message": "node n1 not found"}, 404)
         with pytest.raises(NotFound) as caught:
@@ -184,16 +184,16 @@ async def test_a_redirect_is_not_followed() -> None:
             await engine.inspect(Key(Kind.NODE, "n1"))
 
 
-async def test_an_engine_that_hangs_is_timed_out() -> None:
+async def test_hanging_engine_times_out() -> None:
     async with engine_double() as double, double.engine(SHORT) as engine:
         double.on("GET /nodes/n1", hang)
         with pytest.raises(TimedOut):
             await engine.inspect(Key(Kind.NODE, "n1"))
 
 
-async def test_an_answer_that_drips_is_timed_out() -> None:
+async def test_trickling_response_times_out() -> None:
     async def drip(exchange: Exchange) -> None:
-        await exchange.begin_chunks()
+        await exchange.start_chunked()
         while True:
             await exchange.chunk(b" ")
             await asyncio.sleep(0.02)
@@ -214,7 +214,7 @@ async def test_an_answer_that_drips_is_timed_out() -> None:
         b"\x00\x01rubbish\r\n\r\n",
     ],
 )
-async def test_an_answer_that_breaks_off_is_a_lost_connection(start: bytes) -> None:
+async def test_truncated_response_raises_disconnected(start: bytes) -> None:
     async def cut(exchange: Exchange) -> None:
         await exchange.send(start)
         await exchange.drop()
@@ -226,7 +226,7 @@ async def test_an_answer_that_breaks_off_is_a_lost_connection(start: bytes) -> N
 
 
 @pytest.mark.parametrize("body", [b"{broken", b"\xff\xfe", b"[" * 50_000, b""])
-async def test_an_answer_that_is_not_json(body: bytes) -> None:
+async def test_invalid_json_raises_bad_response(body: bytes) -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("GET /nodes/n1", body)
         double.replies("GET /nodes", body)
@@ -236,7 +236,7 @@ async def test_an_answer_that_is_not_json(body: bytes) -> None:
             await engine.list(Kind.NODE)
 
 
-async def test_a_socket_that_is_gone_is_unreachable() -> None:
+async def test_removed_socket_is_unreachable() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /nodes/n1", lambda exchange: exchange.drop())
         with pytest.raises(Disconnected):
@@ -246,18 +246,18 @@ async def test_a_socket_that_is_gone_is_unreachable() -> None:
             await engine.inspect(Key(Kind.NODE, "n1"))
 
 
-async def test_a_call_sends_its_body_as_it_is() -> None:
+async def test_call_sends_its_body_unchanged() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("POST /services/create", {"ID": "s1"}, 201)
-        answer = await engine.call(
+        response = await engine.call(
             "POST", "/services/create", params={"a": "b"}, body={"Name": "web", "Labels": None}, headers={"X-A": "1"}
         )
-        assert answer == {"ID": "s1"}
+        assert response == {"ID": "s1"}
         assert double.requests[-1] == "POST /v1.45/services/create?a=b"
         assert json.loads(double.bodies[-1]) == {"Name": "web", "Labels": None}
 
 
-async def test_what_a_call_may_answer() -> None:
+async def test_call_decodes_text_empty_and_json_lines_responses() -> None:
     async def plain(exchange: Exchange) -> None:
         await exchange.reply(b"OK", kind="text/plain; charset=utf-8")
 
@@ -273,7 +273,7 @@ async def test_what_a_call_may_answer() -> None:
         assert await engine.call("POST", "/images/create") == [{"status": "a"}, {"status": "b"}]
 
 
-async def test_a_conflict_of_versions() -> None:
+async def test_out_of_sequence_update_raises_conflict() -> None:
     async with engine_double() as double, double.engine() as engine:
         message = "rpc error: code = Unknown desc = update out of sequence"
         double.replies("POST /services/s/update", {"message": message}, 500)
@@ -281,7 +281,7 @@ async def test_a_conflict_of_versions() -> None:
             await engine.call("POST", "/services/s/update", body={})
 
 
-async def test_four_hanging_calls_do_not_keep_close_waiting() -> None:
+async def test_hanging_calls_do_not_block_close() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /nodes/n1", hang)
         tasks = [asyncio.create_task(engine.inspect(Key(Kind.NODE, "n1"))) for _ in range(4)]
@@ -294,7 +294,7 @@ async def test_four_hanging_calls_do_not_keep_close_waiting() -> None:
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def test_a_closed_engine_refuses() -> None:
+async def test_closed_engine_raises_disconnected() -> None:
     async with engine_double() as double, double.engine() as engine:
         await engine.aclose()
         with pytest.raises(Disconnected):

@@ -72,12 +72,12 @@ def test_the_current_context_is_used(tmp_path: Path) -> None:
     assert (spec.url, spec.scheme, spec.host, spec.context) == ("ssh://ops@prod", "ssh", "prod", "prod")
 
 
-def test_without_anything_it_is_the_default_socket(tmp_path: Path) -> None:
+def test_default_socket_is_the_fallback(tmp_path: Path) -> None:
     spec = resolve(None, None, {}, tmp_path)
     assert (spec.url, spec.path, spec.origin) == (f"unix://{DEFAULT_SOCKET}", DEFAULT_SOCKET, "the default socket")
 
 
-#: config.json, the context that docker 28.2.2 takes, and whether it warns.
+#: config.json, the context that docker 28.2.2 uses, and whether it warns.
 AS_DOCKER = [
     (b"null", "", False),
     (b"", "", False),
@@ -105,45 +105,45 @@ AS_DOCKER = [
 
 
 @pytest.mark.parametrize(("data", "context", "warns"), AS_DOCKER)
-def test_the_configuration_is_read_as_by_docker(data: bytes, context: str, warns: bool, tmp_path: Path) -> None:
+def test_config_json_is_parsed_like_docker_does(data: bytes, context: str, warns: bool, tmp_path: Path) -> None:
     make_context(tmp_path, "prod", "tcp://prod:2375")
     (tmp_path / ".docker" / "config.json").write_bytes(data)
-    found = docker_config.load({}, tmp_path)
-    assert (found.context, bool(found.problem)) == (context, warns)
+    config = docker_config.load({}, tmp_path)
+    assert (config.context, bool(config.problem)) == (context, warns)
     assert resolve(None, None, {}, tmp_path).url == ("tcp://prod:2375" if context else f"unix://{DEFAULT_SOCKET}")
 
 
-def test_what_is_wrong_with_the_configuration_is_one_sentence(tmp_path: Path) -> None:
+def test_invalid_config_json_is_reported(tmp_path: Path) -> None:
     (tmp_path / "config.json").write_bytes(b'\n{"a": 1,}')
     problem = docker_config.load({"DOCKER_CONFIG": str(tmp_path)}, tmp_path).problem
     assert problem.startswith(f"Docker's {tmp_path}/config.json cannot be read: ")
-    assert problem.endswith("(line 2). Its current context is not used, nor by docker.")
+    assert problem.endswith("(line 2). Like docker, dnet-tui ignores its current context.")
     (tmp_path / "config.json").unlink()
     (tmp_path / "config.json").mkdir()
     assert "is a directory" in docker_config.load({"DOCKER_CONFIG": str(tmp_path)}, tmp_path).problem
 
 
-def test_headers_are_those_of_docker(tmp_path: Path) -> None:
+def test_custom_http_headers_match_docker(tmp_path: Path) -> None:
     env = {"DOCKER_CONFIG": str(tmp_path)}
     headers = {"x-team": "büro", "Host": "no", "user-agent": "no", "a b": "no", "x-two": "a\r\nb"}
     (tmp_path / "config.json").write_text(json.dumps({"httpheaders": headers}))
-    found = docker_config.load(env, tmp_path)
-    assert found.headers == {"X-Team": "büro"}
-    assert "'a b'" in found.problem
-    assert "'x-two'" in found.problem
+    config = docker_config.load(env, tmp_path)
+    assert config.headers == {"X-Team": "büro"}
+    assert "'a b'" in config.problem
+    assert "'x-two'" in config.problem
     env["DOCKER_CUSTOM_HEADERS"] = 'one=1,"two=a,b", three=x=y'
     assert docker_config.load(env, tmp_path).headers == {"One": "1", "Two": "a,b", "Three": "x=y"}
-    for wrong in ("one", "=1", 'a="b'):
-        found = docker_config.load({**env, "DOCKER_CUSTOM_HEADERS": wrong}, tmp_path)
-        assert found.headers == {}
-        assert "DOCKER_CUSTOM_HEADERS" in found.problem
+    for invalid in ("one", "=1", 'a="b'):
+        config = docker_config.load({**env, "DOCKER_CUSTOM_HEADERS": invalid}, tmp_path)
+        assert config.headers == {}
+        assert "DOCKER_CUSTOM_HEADERS" in config.problem
 
 
-def test_the_default_context_by_name_means_the_environment(tmp_path: Path) -> None:
+def test_default_context_uses_docker_host(tmp_path: Path) -> None:
     assert resolve(None, "default", {"DOCKER_HOST": "tcp://env"}, tmp_path).url == "tcp://env:2375"
 
 
-def test_docker_config_moves_the_store(tmp_path: Path) -> None:
+def test_docker_config_relocates_the_context_store(tmp_path: Path) -> None:
     make_context(tmp_path, "prod", "tcp://prod:2375")
     spec = resolve(None, "prod", {"DOCKER_CONFIG": str(tmp_path / ".docker")}, tmp_path / "elsewhere")
     assert spec.url == "tcp://prod:2375"
@@ -186,13 +186,13 @@ def test_rootless_where_the_default_socket_is_missing(tmp_path: Path, monkeypatc
         ("tcp://h/ä b//c", "tcp://h:2375/%C3%A4%20b//c"),
     ],
 )
-def test_hosts_as_people_write_them(text: str, url: str, tmp_path: Path) -> None:
+def test_host_spellings_are_normalized(text: str, url: str, tmp_path: Path) -> None:
     assert resolve(text, None, {}, tmp_path).url == url
 
 
 @pytest.mark.parametrize("text", ["npipe:////./pipe/docker", "ssh://", "tcp://h:port", "tcp://h:99999", "tcp://a b"])
-def test_a_host_that_makes_no_sense_is_one_sentence(text: str, tmp_path: Path) -> None:
-    with pytest.raises(Unreachable, match=r"\A--host names .*\.\Z"):
+def test_invalid_host_is_rejected(text: str, tmp_path: Path) -> None:
+    with pytest.raises(Unreachable, match=r"\A--host specifies .*\.\Z"):
         resolve(text, None, {}, tmp_path)
 
 
@@ -206,7 +206,7 @@ def test_tls_from_the_environment(tmp_path: Path) -> None:
     assert (spec.tls.ca, spec.tls.cert, spec.tls.skip_verify) == (tmp_path / "ca.pem", tmp_path / "cert.pem", False)
 
 
-def test_an_address_without_a_port_is_that_of_a_context_without_one(tmp_path: Path) -> None:
+def test_address_without_a_port_matches_default_ports(tmp_path: Path) -> None:
     make_context(tmp_path, "prod", "tcp://prod")
     spec = resolve(None, "prod", {}, tmp_path)
     assert spec.is_at("tcp://prod")
@@ -216,7 +216,7 @@ def test_an_address_without_a_port_is_that_of_a_context_without_one(tmp_path: Pa
 
 
 @pytest.mark.parametrize("variable", ["DOCKER_TLS", "DOCKER_TLS_VERIFY"])
-def test_tls_without_a_host_is_not_the_socket(variable: str, tmp_path: Path) -> None:
+def test_tls_without_a_host_uses_localhost(variable: str, tmp_path: Path) -> None:
     spec = resolve(None, None, {variable: "1"}, tmp_path)
     assert (spec.url, spec.origin) == ("tcp://localhost:2376", f"{variable} without DOCKER_HOST")
     assert spec.tls is not None
@@ -235,15 +235,15 @@ def test_tls_settings_do_not_touch_a_unix_socket(tmp_path: Path) -> None:
 def test_tls_of_a_context(tmp_path: Path) -> None:
     make_context(tmp_path, "prod", "tcp://prod", tls=("ca.pem",))
     spec = resolve(None, "prod", {}, tmp_path)
-    assert spec.url == "tcp://prod:443"  # the docker CLI adds no port of docker's to a context: HTTP's own counts
+    assert spec.url == "tcp://prod:443"  # the docker CLI adds no Docker port to a context, so the HTTPS default applies
     assert spec.tls is not None
     assert spec.tls.ca is not None
     assert spec.tls.cert is None
 
 
 @contextlib.contextmanager
-def shut(folder: Path) -> Iterator[None]:
-    """A folder that we may not enter."""
+def inaccessible(folder: Path) -> Iterator[None]:
+    """Denies access to a folder, even when running as root."""
     user = os.geteuid()
     folder.chmod(0)
     if user == 0:
@@ -255,14 +255,14 @@ def shut(folder: Path) -> Iterator[None]:
         folder.chmod(0o700)
 
 
-def test_what_may_not_be_read_is_named_and_not_passed_over(tmp_path: Path) -> None:
-    # GIVEN certificates, contexts and a configuration in a folder of somebody else's
+def test_unreadable_files_are_reported_not_skipped(tmp_path: Path) -> None:
+    # GIVEN certificates, contexts and a configuration in an inaccessible folder
     folder = tmp_path / "certs"
     folder.mkdir()
     (folder / "ca.pem").write_text("pem")
     env = {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(folder), "DOCKER_CONFIG": str(folder)}
-    with shut(folder):
-        # THEN no other authority takes the place of ours, and all that is asked has an answer
+    with inaccessible(folder):
+        # THEN no other CA is substituted, and each lookup reports the problem
         tls = resolve("tcp://h", None, env, tmp_path).tls
         assert tls is not None
         assert tls.ca == folder / "ca.pem"
@@ -290,7 +290,7 @@ def test_an_unknown_context_names_the_known_ones(tmp_path: Path) -> None:
 
 def test_a_context_without_an_engine_is_refused(tmp_path: Path) -> None:
     make_context(tmp_path, "odd", "")
-    with pytest.raises(Unreachable, match="names no Docker engine"):
+    with pytest.raises(Unreachable, match="has no Docker endpoint"):
         resolve(None, "odd", {}, tmp_path)
 
 
@@ -309,6 +309,6 @@ def test_proxies_for_new_containers_are_read(tmp_path: Path) -> None:
     (tmp_path / ".docker").mkdir()
     text = '{"proxies": {"default": {"httpProxy": "http://p:3128", "noProxy": "localhost", "httpsProxy": ""}}}'
     (tmp_path / ".docker" / "config.json").write_text(text)
-    # THEN they are the variables that the docker CLI makes of them
-    found = docker_config.load({}, tmp_path).proxies
-    assert found == {"HTTP_PROXY": "http://p:3128", "NO_PROXY": "localhost"}
+    # THEN they become the same variables as with the docker CLI
+    proxies = docker_config.load({}, tmp_path).proxies
+    assert proxies == {"HTTP_PROXY": "http://p:3128", "NO_PROXY": "localhost"}

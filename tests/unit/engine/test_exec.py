@@ -1,4 +1,4 @@
-"""Commands in containers: no byte lost, every end told."""
+"""Exec sessions: output, shell detection, exit codes and failures."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def frame(stream: int, data: bytes) -> bytes:
 
 @dataclass
 class Container:
-    """Programs by the first word of the command; anything else is not there (exit code 126, as runc says it)."""
+    """Fake programs by command name; any other command exits with 126, as with runc."""
 
     double: EngineDouble
     programs: dict[str, Program] = field(default_factory=dict)
@@ -73,9 +73,9 @@ class Container:
 @contextlib.asynccontextmanager
 async def container(**programs: Program) -> AsyncIterator[tuple[Container, SdkEngine]]:
     async with engine_double() as double, double.engine() as engine:
-        made = Container(double, programs)
-        made.install()
-        yield made, engine
+        fake = Container(double, programs)
+        fake.install()
+        yield fake, engine
 
 
 async def output(session: execs.HijackedExec) -> bytes:
@@ -107,14 +107,14 @@ async def waits(exchange: Exchange) -> int:
     return 0
 
 
-async def test_bytes_in_the_segment_of_the_header_are_kept() -> None:
+async def test_output_sent_with_the_headers_is_not_lost() -> None:
     async with container(top=prompt) as (_, engine):
         session = await start(engine, "top")
         assert await output(session) == b"root@c1:/# "
         assert await session.wait() == 0
 
 
-async def test_without_a_terminal_both_streams_come_apart_and_input_can_be_closed() -> None:
+async def test_without_tty_streams_are_separate_and_stdin_can_close() -> None:
     async with container(cat=echo) as (_, engine):
         session = await start(engine, "cat", tty=False)
         await session.write(b"abc")
@@ -125,71 +125,71 @@ async def test_without_a_terminal_both_streams_come_apart_and_input_can_be_close
         assert await session.wait() == 3
 
 
-async def test_what_is_asked_of_the_engine() -> None:
-    async with container(top=prompt) as (made, engine):
+async def test_exec_options_are_sent_to_the_engine() -> None:
+    async with container(top=prompt) as (fake, engine):
         request = ExecRequest(("top",), user="u", workdir="/w", env=("A=1",), privileged=True, size=(100, 40))
         session = await engine.exec("c1", request)
-        spec = made.specs[0]
+        spec = fake.specs[0]
         assert (spec["User"], spec["WorkingDir"], spec["Env"], spec["Privileged"]) == ("u", "/w", ["A=1"], True)
         assert spec["ConsoleSize"] == [40, 100]
         assert not str(spec["DetachKeys"]).startswith("ctrl-p")
         await session.close()
 
 
-async def test_an_older_engine_is_told_the_size_after_the_start() -> None:
-    async with container(top=prompt) as (made, engine):
-        made.double.replies("GET /version", {"ApiVersion": "1.41"})
+async def test_older_engine_is_resized_after_start() -> None:
+    async with container(top=prompt) as (fake, engine):
+        fake.double.replies("GET /version", {"ApiVersion": "1.41"})
         await engine.connect()
         session = await start(engine, "top")
-        assert "ConsoleSize" not in made.specs[0]
-        assert made.double.requests[-1] == "POST /v1.41/exec/e0/resize?h=24&w=80"
+        assert "ConsoleSize" not in fake.specs[0]
+        assert fake.double.requests[-1] == "POST /v1.41/exec/e0/resize?h=24&w=80"
         await session.close()
 
 
 async def test_resize() -> None:
-    async with container(top=waits) as (made, engine):
+    async with container(top=waits) as (fake, engine):
         session = await start(engine, "top")
         await session.resize(132, 50)
-        assert made.double.requests[-1] == "POST /v1.45/exec/e0/resize?h=50&w=132"
-        made.double.replies("POST /exec/e0/resize", {"message": "process does not exist"}, 500)
+        assert fake.double.requests[-1] == "POST /v1.45/exec/e0/resize?h=50&w=132"
+        fake.double.replies("POST /exec/e0/resize", {"message": "process does not exist"}, 500)
         await session.resize(1, 1)
         await session.close()
 
 
-async def test_closing_a_terminal_says_what_a_person_types_to_leave() -> None:
-    got: list[bytes] = []
+async def test_closing_a_tty_sends_ctrl_c_and_ctrl_d() -> None:
+    received: list[bytes] = []
 
     async def shell(exchange: Exchange) -> int:
         await exchange.send(UPGRADED)
-        # Shell that misses the first ctrl-d, as one does that has not got its prompt again, and ends at the second.
-        while got.count(b"\x04") < 2:
-            got.append(await exchange.reader.readexactly(1))
+        # A shell that misses the first ctrl-d, as happens before its prompt is back, and exits on the second.
+        while received.count(b"\x04") < 2:
+            received.append(await exchange.reader.readexactly(1))
         return 0
 
     async with container(sh=shell) as (_, engine):
         session = await start(engine, "sh")
         await session.close()
-        assert got == [b"\x03", b"\x04", b"\x04"]
+        assert received == [b"\x03", b"\x04", b"\x04"]
 
 
-async def test_closing_a_terminal_in_which_nobody_heeds_the_keys_takes_no_longer() -> None:
-    got: list[bytes] = []
+async def test_closing_an_unresponsive_tty_gives_up() -> None:
+    received: list[bytes] = []
 
-    async def deaf(exchange: Exchange) -> int:
+    async def unresponsive(exchange: Exchange) -> int:
         await exchange.send(UPGRADED)
-        got.append(await exchange.reader.read())
+        received.append(await exchange.reader.read())
         return 0
 
-    async with container(sh=deaf) as (_, engine):
+    async with container(sh=unresponsive) as (_, engine):
         session = await start(engine, "sh")
         await session.close()
         async with asyncio.timeout(60):
-            while not got:
+            while not received:
                 await asyncio.sleep(0.005)
-        assert got == [b"\x03\x04\x04\x04"]
+        assert received == [b"\x03\x04\x04\x04"]
 
 
-async def test_writing_to_what_has_ended_is_an_error() -> None:
+async def test_write_after_exit_raises_disconnected() -> None:
     async with container(top=prompt) as (_, engine):
         session = await start(engine, "top")
         await output(session)
@@ -203,37 +203,37 @@ async def test_writing_to_what_has_ended_is_an_error() -> None:
 
 
 @pytest.mark.parametrize("shell", ["bash", "ash", "sh"])
-async def test_the_shell_that_sh_knows_of(shell: str) -> None:
+async def test_shell_is_detected_through_sh(shell: str) -> None:
     async def sh(exchange: Exchange) -> int:
         await exchange.send(UPGRADED + frame(1, f"/usr/bin/{shell}\n".encode()))
         return 0
 
-    async with container(sh=sh, **({} if shell == "sh" else {shell: prompt})) as (made, engine):
+    async with container(sh=sh, **({} if shell == "sh" else {shell: prompt})) as (fake, engine):
         session = await engine.exec("c1", ExecRequest())
         assert session.command == (shell,)
-        assert len(made.specs) == 2
+        assert len(fake.specs) == 2
         await session.close()
 
 
 @pytest.mark.parametrize(("variable", "commands"), [("PATH=/bin", 1), ("node.role=data", 2), ("PS1=>", 2)])
-async def test_sh_becomes_the_shell_unless_it_would_drop_a_variable(variable: str, commands: int) -> None:
+async def test_sh_execs_the_shell_unless_it_would_drop_a_variable(variable: str, commands: int) -> None:
     async def sh(exchange: Exchange) -> int:
-        await exchange.send(UPGRADED + (b"/bin/bash\r\n$ " if made.specs[0]["Tty"] else frame(1, b"/bin/bash\n")))
+        await exchange.send(UPGRADED + (b"/bin/bash\r\n$ " if fake.specs[0]["Tty"] else frame(1, b"/bin/bash\n")))
         return 0
 
     async def bash(exchange: Exchange) -> int:
         await exchange.send(UPGRADED + b"$ ")
         return 0
 
-    async with container(sh=sh, bash=bash) as (made, engine):
-        made.double.replies("GET /containers/c1/json", {"Config": {"Env": [variable]}})
+    async with container(sh=sh, bash=bash) as (fake, engine):
+        fake.double.replies("GET /containers/c1/json", {"Config": {"Env": [variable]}})
         session = await engine.exec("c1", ExecRequest())
-        assert (session.command, await output(session), len(made.specs)) == (("bash",), b"$ ", commands)
+        assert (session.command, await output(session), len(fake.specs)) == (("bash",), b"$ ", commands)
 
 
-async def test_the_complaint_about_a_missing_sh_is_no_shell() -> None:
-    async with container() as (made, engine):
-        made.double.replies("GET /containers/c1/json", {"Config": {"Env": None}})
+async def test_missing_sh_error_raises_no_shell() -> None:
+    async with container() as (fake, engine):
+        fake.double.replies("GET /containers/c1/json", {"Config": {"Env": None}})
         with pytest.raises(NoShell):
             await engine.exec("c1", ExecRequest())
 
@@ -250,65 +250,65 @@ async def test_bash_without_sh_is_found() -> None:
 async def test_an_sh_without_command_v_is_still_a_shell() -> None:
     async def sh(exchange: Exchange) -> int:
         await exchange.send(UPGRADED)
-        return 127 if len(made.specs) == 1 else 0
+        return 127 if len(fake.specs) == 1 else 0
 
-    async with container(sh=sh) as (made, engine):
+    async with container(sh=sh) as (fake, engine):
         assert await execs.find_shell(engine, "c1") == "sh"
 
 
-async def test_no_shell_at_all_is_a_sentence_with_choices() -> None:
+async def test_no_shell_error_has_a_hint() -> None:
     async with container() as (_, engine):
         with pytest.raises(NoShell, match="no shell in this container") as caught:
             await engine.exec("c1", ExecRequest())
         assert caught.value.hint
 
 
-async def test_engines_that_refuse_a_missing_program_before_the_start() -> None:
-    async with container() as (made, engine):
-        made.double.on("POST /containers/c1/exec", made._create)
+async def test_missing_shell_reported_as_http_error_raises_no_shell() -> None:
+    async with container() as (fake, engine):
+        fake.double.on("POST /containers/c1/exec", fake._create)
         message = 'OCI runtime exec failed: exec: "sh": executable file not found in $PATH: unknown'
 
         for number in range(4):
-            made.double.routes.pop(f"POST /exec/e{number}/start", None)
+            fake.double.routes.pop(f"POST /exec/e{number}/start", None)
 
         async def refuse(exchange: Exchange) -> None:
             await exchange.reply({"message": message}, 400)
 
-        made._starter = lambda number: refuse  # type: ignore[method-assign]
+        fake._starter = lambda number: refuse  # type: ignore[method-assign]
         with pytest.raises(NoShell):
             await engine.exec("c1", ExecRequest())
 
 
 async def test_an_unknown_user_is_not_taken_for_a_missing_shell() -> None:
-    async with container(sh=prompt) as (made, engine):
+    async with container(sh=prompt) as (fake, engine):
 
         async def refuse(exchange: Exchange) -> None:
             await exchange.reply({"message": "unable to find user x: no matching entries in passwd file"}, 400)
 
-        made._starter = lambda number: refuse  # type: ignore[method-assign]
+        fake._starter = lambda number: refuse  # type: ignore[method-assign]
         with pytest.raises(ApiError, match="nable to find user"):
             await engine.exec("c1", ExecRequest(user="x"))
 
 
 @pytest.mark.parametrize(("status", "kind"), [(404, NotFound), (409, Conflict)])
-async def test_a_container_that_is_not_there_or_does_not_run(status: int, kind: type[BackendError]) -> None:
-    async with container() as (made, engine):
-        made.double.replies("POST /containers/c1/exec", {"message": "Container c1 is not running"}, status)
+async def test_missing_or_stopped_container_has_a_hint(status: int, kind: type[BackendError]) -> None:
+    async with container() as (fake, engine):
+        fake.double.replies("POST /containers/c1/exec", {"message": "Container c1 is not running"}, status)
         with pytest.raises(kind) as caught:
             await engine.exec("c1", ExecRequest(("top",)))
         assert caught.value.hint == "Start the container first."
 
 
-async def test_a_refusal_in_chunks_is_read_too() -> None:
-    # GIVEN a proxy before the engine, which sends answers as they come
+async def test_chunked_error_response_is_read() -> None:
+    # GIVEN a proxy in front of the engine that sends chunked responses
     async def refuse(exchange: Exchange) -> None:
         await exchange.send(b"HTTP/1.1 409 X\r\nTransfer-Encoding: chunked\r\n\r\n")
         for part in (b'{"message": "exec e0 ', b'is over"}', b""):
             await exchange.chunk(part)
 
-    async with container(top=prompt) as (made, engine):
-        made.double.replies("POST /containers/c1/exec", {"Id": "e0"}, 201)
-        made.double.on("POST /exec/e0/start", refuse)
+    async with container(top=prompt) as (fake, engine):
+        fake.double.replies("POST /containers/c1/exec", {"Id": "e0"}, 201)
+        fake.double.on("POST /exec/e0/start", refuse)
         with pytest.raises(Conflict, match="Exec e0 is over"):
             await engine.exec("c1", ExecRequest(("top",)))
 
@@ -316,16 +316,16 @@ async def test_a_refusal_in_chunks_is_read_too() -> None:
 @pytest.mark.parametrize(
     ("message", "status"), [("No such exec instance: e0", 404), ("Container c1 is not running: Exited (137)", 409)]
 )
-async def test_a_container_that_stops_meanwhile(message: str, status: int) -> None:
-    async with container(top=prompt) as (made, engine):
+async def test_container_stopping_during_exec_raises_container_gone(message: str, status: int) -> None:
+    async with container(top=prompt) as (fake, engine):
         session = await start(engine, "top")
-        made.double.replies("GET /exec/e0/json", {"message": message}, status)
+        fake.double.replies("GET /exec/e0/json", {"message": message}, status)
         await output(session)
         with pytest.raises(ContainerGone):
             await session.wait()
 
 
-async def test_wait_asks_until_the_command_has_ended() -> None:
+async def test_wait_polls_until_the_command_exits() -> None:
     async with container(top=waits) as (_, engine):
         session = await start(engine, "top", tty=False)
         waiting = asyncio.create_task(session.wait())
@@ -334,19 +334,19 @@ async def test_wait_asks_until_the_command_has_ended() -> None:
         assert await waiting == 0
 
 
-async def test_output_that_ends_while_the_command_runs_is_a_lost_connection(monkeypatch: pytest.MonkeyPatch) -> None:
-    # GIVEN a connection that merely ends, and an engine that is back at once and says that the command runs
+async def test_eof_while_the_command_runs_raises_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a connection that closes while the engine reports the command as running
     monkeypatch.setattr(execs, "_EXIT_TIMEOUT", 0.1)
-    async with container(top=prompt) as (made, engine):
+    async with container(top=prompt) as (fake, engine):
         session = await start(engine, "top")
-        made.double.replies("GET /exec/e0/json", {"Running": True, "ExitCode": None})
-        # WHEN its output has ended THEN its exit code is not waited for until it ends there, which may be never
+        fake.double.replies("GET /exec/e0/json", {"Running": True, "ExitCode": None})
+        # WHEN the output ends THEN wait() does not block on a command that may never exit
         await output(session)
         with pytest.raises(Disconnected, match="was lost"):
             await session.wait()
 
 
-async def test_a_start_that_hangs_is_timed_out(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_hanging_start_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     async def silent(exchange: Exchange) -> int:
         await exchange.hang()
         return 0
@@ -357,10 +357,10 @@ async def test_a_start_that_hangs_is_timed_out(monkeypatch: pytest.MonkeyPatch) 
             await start(engine, "top")
 
 
-@pytest.mark.parametrize("answer", [b"", b"HTTP/1.1 101", b"SSH-2.0-x\r\n\r\n", b"x" * 600_000])
-async def test_a_start_that_breaks_off_is_a_lost_connection(answer: bytes) -> None:
+@pytest.mark.parametrize("response", [b"", b"HTTP/1.1 101", b"SSH-2.0-x\r\n\r\n", b"x" * 600_000])
+async def test_truncated_start_response_raises_disconnected(response: bytes) -> None:
     async def cut(exchange: Exchange) -> int:
-        await exchange.send(answer)
+        await exchange.send(response)
         return 0
 
     async with container(top=cut) as (_, engine):

@@ -1,4 +1,4 @@
-"""Refusals of engines, in one sentence of the right kind."""
+"""Mapping of engine error responses to exceptions and messages."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ RPC = "rpc error: code = Unknown desc = "
         (400, f"{RPC}ContainerSpec: duplicate mount point: /x", ApiError),
     ],
 )
-def test_the_kind_of_a_refusal(status: int, message: str, kind: type[BackendError]) -> None:
+def test_status_and_message_select_the_exception_type(status: int, message: str, kind: type[BackendError]) -> None:
     error = status_error(status, message)
     assert type(error) is kind
     assert error.original == message
 
 
-def test_the_engines_words_lose_their_wrapping() -> None:
+def test_rpc_prefix_is_stripped() -> None:
     error = status_error(400, "rpc error: code = InvalidArgument desc = secret not found: x\nsecond line")
     assert str(error) == "Secret not found: x second line."
 
@@ -41,15 +41,15 @@ def test_names_keep_their_case() -> None:
     assert str(status_error(404, "nginx:nope not found")) == "nginx:nope not found."
 
 
-def test_a_worker_and_an_engine_without_a_swarm_are_told_apart() -> None:
+def test_worker_and_non_swarm_engine_get_different_messages() -> None:
     worker = status_error(503, "This node is not a swarm manager. Worker nodes can't be used to view")
     alone = status_error(503, 'This node is not a swarm manager. Use "docker swarm init"')
     assert "worker" in str(worker)
     assert "not part of a swarm" in str(alone)
 
 
-def test_a_refusal_without_words_names_the_status() -> None:
-    assert str(status_error(502, "")) == "The engine answered with HTTP status 502."
+def test_empty_error_message_names_the_status() -> None:
+    assert str(status_error(502, "")) == "The engine responded with HTTP status 502."
 
 
 @pytest.mark.parametrize(
@@ -63,5 +63,5 @@ def test_a_refusal_without_words_names_the_status() -> None:
         (b"", ""),
     ],
 )
-def test_the_message_of_any_body(body: bytes, message: str) -> None:
+def test_error_message_is_extracted_from_any_body(body: bytes, message: str) -> None:
     assert error_message(body) == message

@@ -1,4 +1,4 @@
-"""Chunks, lines, frames and log lines, whatever the pieces they arrive in."""
+"""Parsing of chunks, lines, frames and log lines from arbitrarily split input."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from backends.errors import BadResponse
 
 STAMP = b"2026-11-24T10:00:00.500000000Z "
 TIME = 1795514400.5
-#: Cuts a byte string into pieces of these sizes, over and over.
+#: Piece sizes for ``cut``, which cycles through them.
 SIZES = st.lists(st.integers(1, 40), min_size=1, max_size=8)
 
 
@@ -31,27 +31,27 @@ def frame(stream: int, payload: bytes) -> bytes:
 
 
 @given(st.lists(st.binary(min_size=1, max_size=60), max_size=8), SIZES)
-def test_chunks_give_the_body_back_in_whatever_pieces(parts: list[bytes], sizes: list[int]) -> None:
+def test_chunked_body_is_decoded_from_any_split(parts: list[bytes], sizes: list[int]) -> None:
     body = b"".join(b"%x\r\n%s\r\n" % (len(part), part) for part in parts) + b"0\r\n\r\n"
     chunked = Chunked()
     assert b"".join(chunked.feed(piece) for piece in cut(body, sizes)) == b"".join(parts)
     assert chunked.ended
 
 
-def test_chunks_that_break_off_have_not_ended() -> None:
+def test_truncated_chunked_body_has_not_ended() -> None:
     chunked = Chunked()
     assert chunked.feed(b"5\r\nab") == b"ab"
     assert not chunked.ended
 
 
 @pytest.mark.parametrize("data", [b"zz\r\n", b"-5\r\n", b"ffffffffff\r\n", b"1" * 5000])
-def test_garbled_chunks_are_a_bad_answer(data: bytes) -> None:
+def test_garbled_chunks_raise_bad_response(data: bytes) -> None:
     with pytest.raises(BadResponse):
         Chunked().feed(data)
 
 
 @given(st.lists(st.binary(max_size=30).map(lambda b: b.replace(b"\n", b"")), max_size=8), SIZES)
-def test_lines_are_whole_in_whatever_pieces(texts: list[bytes], sizes: list[int]) -> None:
+def test_lines_are_reassembled_from_any_split(texts: list[bytes], sizes: list[int]) -> None:
     data = b"".join(text + b"\n" for text in texts)
     lines = LineSplitter()
     fed = [lines.feed(piece) for piece in cut(data, sizes)]
@@ -60,14 +60,14 @@ def test_lines_are_whole_in_whatever_pieces(texts: list[bytes], sizes: list[int]
 
 
 @given(st.lists(st.tuples(st.sampled_from([1, 2]), st.binary(max_size=50)), max_size=8), SIZES)
-def test_frames_are_whole_in_whatever_pieces(sent: list[tuple[int, bytes]], sizes: list[int]) -> None:
+def test_frames_are_reassembled_from_any_split(sent: list[tuple[int, bytes]], sizes: list[int]) -> None:
     data = b"".join(frame(stream, payload) for stream, payload in sent)
     frames = Frames()
-    got = [found for piece in cut(data, sizes) for found in frames.feed(piece)]
+    got = [parsed for piece in cut(data, sizes) for parsed in frames.feed(piece)]
     assert got == [("stdout" if stream == 1 else "stderr", payload) for stream, payload in sent]
 
 
-def test_a_garbled_frame_is_a_bad_answer() -> None:
+def test_garbled_frame_raises_bad_response() -> None:
     with pytest.raises(BadResponse):
         Frames().feed(b"HTTP/1.1 500")
 
@@ -81,14 +81,14 @@ def test_a_multiplexed_log(sizes: list[int]) -> None:
 
 
 @given(SIZES)
-def test_a_log_of_a_terminal(sizes: list[int]) -> None:
+def test_tty_log(sizes: list[int]) -> None:
     data = STAMP + b"one\r\n" + STAMP + b"two\r\n"
     parser = LogParser("c1")
     lines = [line for piece in cut(data, sizes) for line in parser.feed(piece)]
     assert lines == [LogLine(TIME, "stdout", "one", "c1"), LogLine(TIME, "stdout", "two", "c1")]
 
 
-def test_bytes_that_are_no_utf8_are_replaced() -> None:
+def test_invalid_utf8_is_replaced() -> None:
     (line,) = LogParser().feed(frame(1, STAMP + b"a\xffb\n"))
     assert line.text == "a�b"
 
@@ -119,8 +119,8 @@ def unchunked(parser: LogParser, data: bytes, sizes: list[int]) -> list[LogLine]
 
 @pytest.mark.parametrize("details", [b"", b"com.docker.swarm.task.id=c1 "])
 @given(SIZES.map(lambda sizes: [size * 997 for size in sizes]))
-def test_a_long_line_of_a_terminal_is_joined(details: bytes, sizes: list[int]) -> None:
-    # GIVEN a line that the engine cuts in parts, each with a time stamp and details of its own
+def test_long_tty_line_is_joined(details: bytes, sizes: list[int]) -> None:
+    # GIVEN a line that the engine splits into parts, each with its own timestamp and details
     parts = (b"x" * 16384, b"y" * 16384, b"end\r\n")
     parser = LogParser("c1", details=bool(details))
     (line,) = unchunked(parser, chunked(*(STAMP + details + part for part in parts)), sizes)
@@ -129,17 +129,17 @@ def test_a_long_line_of_a_terminal_is_joined(details: bytes, sizes: list[int]) -
 
 @pytest.mark.parametrize("terminal", [True, False])
 @given(SIZES)
-def test_last_words_without_a_newline_are_a_line_at_once(terminal: bool, sizes: list[int]) -> None:
-    # GIVEN two programs that end without a newline, with their time stamps directly behind it
+def test_message_without_a_newline_is_emitted_immediately(terminal: bool, sizes: list[int]) -> None:
+    # GIVEN two programs that exit without a final newline, so that the next timestamp follows directly
     messages = [STAMP + text for text in (b"starting\n", b"fatal: no config", b"starting\n", b"fatal: no disk")]
     data = chunked(*(message if terminal else frame(1, message) for message in messages))
-    # THEN each is a line of its own, the last one too, though the log goes on
+    # THEN each message is a separate line, including the last, although the log is still open
     lines = unchunked(LogParser(), data, sizes)
     assert [line.text for line in lines] == ["starting", "fatal: no config", "starting", "fatal: no disk"]
     assert {line.time for line in lines} == {TIME}
 
 
-def test_pieces_that_a_proxy_cut_anew_are_no_lines() -> None:
+def test_chunk_boundaries_from_a_proxy_do_not_split_lines() -> None:
     parser = LogParser()
     data = STAMP + b"one line\n"
     assert parser.feed(data + data, [len(STAMP) + 3, len(data) + 10]) == [LogLine(TIME, "stdout", "one line")] * 2
@@ -154,12 +154,12 @@ def test_pieces_that_a_proxy_cut_anew_are_no_lines() -> None:
         "2026-11-25T00:00:00.5+14:00",
     ],
 )
-def test_a_stamp_may_have_any_zone(stamp: str) -> None:
+def test_timestamp_may_have_any_time_zone(stamp: str) -> None:
     (line,) = LogParser().feed(frame(1, stamp.encode() + b" 2026-11-24T00:00:00Z x\n"))
     assert (line.time, line.nanos, line.text) == (TIME, 500_000_000, "2026-11-24T00:00:00Z x")
 
 
-def test_a_newline_inside_a_message_begins_a_line_of_the_same_moment() -> None:
+def test_lines_of_one_message_share_its_timestamp() -> None:
     lines = LogParser("c1").feed(frame(1, STAMP + b"one\ntwo\n"))
     assert lines == [LogLine(TIME, "stdout", "one", "c1"), LogLine(TIME, "stdout", "two", "c1")]
 
@@ -196,7 +196,7 @@ def test_output_of_a_command_in_a_large_frame_is_passed_on_whole() -> None:
     assert max(len(data) for _, data in pieces) <= FRAME_LIMIT
 
 
-def test_an_endless_line_of_json_is_a_bad_answer() -> None:
+def test_oversized_json_line_raises_bad_response() -> None:
     lines = LineSplitter()
     lines.feed(bytes(16 * 1024 * 1024))
     with pytest.raises(BadResponse, match="over 16 MiB"):
@@ -204,7 +204,7 @@ def test_an_endless_line_of_json_is_a_bad_answer() -> None:
 
 
 @pytest.mark.parametrize("data", [frame(1, STAMP + b"x" * 16384), STAMP + b"unfinished"])
-def test_what_is_left_at_the_end_is_a_line(data: bytes) -> None:
+def test_finish_emits_the_incomplete_line(data: bytes) -> None:
     parser = LogParser()
     assert parser.feed(data) == []
     assert [line.text for line in parser.finish()] == [data.rpartition(b" ")[2].decode()]
@@ -215,8 +215,8 @@ def test_details_name_task_and_node() -> None:
     details = b"com.docker.swarm.node.id=n1,com.docker.swarm.service.id=s1,com.docker.swarm.task.id=t1,app=a%2Cb "
     data = frame(1, STAMP + details + b"hello world\n")
     assert LogParser(details=True).feed(data) == [LogLine(TIME, "stdout", "hello world", "t1", "n1")]
-    (kept,) = LogParser(details=True, keep_details=True).feed(data)
-    assert kept.text == "app=a,b hello world"
+    (line,) = LogParser(details=True, keep_details=True).feed(data)
+    assert line.text == "app=a,b hello world"
 
 
 def test_a_line_without_a_stamp_has_no_time() -> None:
@@ -224,6 +224,6 @@ def test_a_line_without_a_stamp_has_no_time() -> None:
     assert (line.time, line.text) == (None, "error from daemon in stream")
 
 
-def test_a_stamp_that_is_no_time_stays_text() -> None:
+def test_invalid_timestamp_stays_in_the_text() -> None:
     (line,) = LogParser().feed(frame(1, b"2026-99-99T99:99:99Z x\n"))
     assert (line.time, line.text) == (None, "2026-99-99T99:99:99Z x")

@@ -21,9 +21,9 @@ from backends.errors import Disconnected, TimedOut
 
 @pytest.fixture
 def pool() -> Iterator[CallPool]:
-    made = CallPool(2, ThreadPool("test", idle=0.05))
-    yield made
-    made.close()
+    call_pool = CallPool(2, ThreadPool("test", idle=0.05))
+    yield call_pool
+    call_pool.close()
 
 
 @pytest.fixture
@@ -34,11 +34,11 @@ def gate() -> Iterator[threading.Event]:
     event.set()
 
 
-async def test_a_result_comes_back(pool: CallPool) -> None:
+async def test_result_is_returned(pool: CallPool) -> None:
     assert await pool.run(lambda left: left <= 5, 5, "x") is True
 
 
-async def test_an_error_comes_back(pool: CallPool) -> None:
+async def test_exception_is_propagated(pool: CallPool) -> None:
     def fail(left: float) -> None:
         raise Disconnected("gone")
 
@@ -46,15 +46,13 @@ async def test_an_error_comes_back(pool: CallPool) -> None:
         await pool.run(fail, 5, "x")
 
 
-async def test_a_call_that_hangs_is_given_up(
-    pool: CallPool, gate: threading.Event, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_hanging_call_times_out(pool: CallPool, gate: threading.Event, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pools, "_GRACE", 0.0)
-    with pytest.raises(TimedOut, match=r"did not answer GET /x within 0\.1 s"):
+    with pytest.raises(TimedOut, match=r"did not respond to GET /x within 0\.1 s"):
         await pool.run(lambda left: gate.wait(), 0.1, "GET /x")
 
 
-async def test_a_call_that_waits_behind_hanging_ones_is_given_up_too(
+async def test_call_queued_behind_hanging_calls_times_out(
     pool: CallPool, gate: threading.Event, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pools, "_GRACE", 0.0)
@@ -67,7 +65,7 @@ async def test_a_call_that_waits_behind_hanging_ones_is_given_up_too(
     await asyncio.gather(*hanging, return_exceptions=True)
 
 
-async def test_a_cancelled_caller_leaves_at_once(pool: CallPool, gate: threading.Event) -> None:
+async def test_cancellation_is_immediate(pool: CallPool, gate: threading.Event) -> None:
     task = asyncio.create_task(pool.run(lambda left: gate.wait(), 30, "x"))
     await asyncio.sleep(0)
     task.cancel()
@@ -75,69 +73,69 @@ async def test_a_cancelled_caller_leaves_at_once(pool: CallPool, gate: threading
         await task
 
 
-async def test_few_calls_run_at_once_and_on_daemons(pool: CallPool) -> None:
-    running, most = set[int](), list[int]()
+async def test_concurrency_is_limited_and_threads_are_daemons(pool: CallPool) -> None:
+    running, concurrency = set[int](), list[int]()
 
     def call(left: float) -> bool:
         running.add(threading.get_ident())
-        most.append(len(running))
+        concurrency.append(len(running))
         threading.Event().wait(0.002)
         running.discard(threading.get_ident())
         return threading.current_thread().daemon
 
     assert all(await asyncio.gather(*(pool.run(call, 5, "x") for _ in range(20))))
-    assert 1 <= max(most) <= 2
+    assert 1 <= max(concurrency) <= 2
 
 
-async def test_an_engine_that_hangs_keeps_no_other_waiting(gate: threading.Event) -> None:
-    # GIVEN two engines on one crew, one of which answers nothing
-    crew = ThreadPool("shared", idle=0.05)
-    dead, alive = CallPool(2, crew), CallPool(2, crew)
+async def test_hanging_engine_does_not_block_other_engines(gate: threading.Event) -> None:
+    # GIVEN two engines that share a thread pool, one of which never responds
+    threads = ThreadPool("shared", idle=0.05)
+    dead, alive = CallPool(2, threads), CallPool(2, threads)
     hanging = [asyncio.create_task(dead.run(lambda left: gate.wait(), 30, "x")) for _ in range(8)]
     await asyncio.sleep(0)
-    # THEN the other is asked as before
+    # THEN calls to the other still run
     assert await alive.run(lambda left: "here", 5, "y") == "here"
     for task in hanging:
         task.cancel()
     await asyncio.gather(*hanging, return_exceptions=True)
 
 
-async def test_threads_end_when_there_is_nothing_to_do() -> None:
-    crew = ThreadPool("passing", idle=0.05)
-    made = CallPool(4, crew)
-    await asyncio.gather(*(made.run(lambda left: None, 5, "x") for _ in range(8)))
+async def test_idle_threads_exit() -> None:
+    threads = ThreadPool("passing", idle=0.05)
+    pool = CallPool(4, threads)
+    await asyncio.gather(*(pool.run(lambda left: None, 5, "x") for _ in range(8)))
     async with asyncio.timeout(60):
         while any(thread.name.startswith("passing-") for thread in threading.enumerate()):
             await asyncio.sleep(0.01)
-    assert await made.run(lambda left: "again", 5, "x") == "again"
+    assert await pool.run(lambda left: "again", 5, "x") == "again"
 
 
-async def test_a_closed_pool_refuses(pool: CallPool) -> None:
+async def test_closed_pool_raises_disconnected(pool: CallPool) -> None:
     pool.close()
     with pytest.raises(Disconnected):
         await pool.run(lambda left: None, 5, "x")
 
 
-async def test_time_in_which_answers_arrive_counts_towards_no_limit() -> None:
-    # GIVEN an engine whose answers arrive all the time
-    made = CallPool(1, ThreadPool("slow", idle=0.05), excluded_time=time.monotonic)
-    # WHEN one takes longer than its limit THEN it is waited for
-    assert await made.run(lambda left: threading.Event().wait(0.2), 0.01, "x") is False
-    made.close()
+async def test_transfer_time_does_not_count_towards_the_timeout() -> None:
+    # GIVEN an engine that is continuously sending responses
+    pool = CallPool(1, ThreadPool("slow", idle=0.05), excluded_time=time.monotonic)
+    # WHEN a call exceeds its timeout THEN it still completes
+    assert await pool.run(lambda left: threading.Event().wait(0.2), 0.01, "x") is False
+    pool.close()
 
 
-def test_a_socket_waits_on_while_answers_arrive(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_socket_timeout_is_extended_during_transfers(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     counter = Counter()
     monkeypatch.setattr(Counter, "arriving", property(lambda _: time.monotonic()))
     with socket.socket(socket.AF_UNIX) as server, TransferAwareSocket(counter) as client:
         server.bind(str(tmp_path / "s"))
         server.listen()
         client.connect(str(tmp_path / "s"))
-        # GIVEN a read limit that is over long before the answer comes
+        # GIVEN a read timeout that expires long before the response arrives
         client.settimeout(0.01)
         other, _ = server.accept()
         threading.Timer(0.2, other.sendall, (b"late",)).start()
-        # THEN it is read, and the limit is as before
+        # THEN the response is read, and the timeout is unchanged
         buffer = bytearray(8)
         assert client.recv_into(buffer) == 4
         assert client.gettimeout() == 0.01
@@ -145,22 +143,22 @@ def test_a_socket_waits_on_while_answers_arrive(monkeypatch: pytest.MonkeyPatch,
     assert counter.budget.parts == 1
 
 
-def test_seconds_of_several_answers_count_once_and_an_engine_that_hesitates_does_not(
+def test_transfer_time_excludes_overlaps_and_engine_delays(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     counter, now = Counter(), [100.0]
     monkeypatch.setattr("backends.engine.counter.time.monotonic", lambda: now[0])
-    # GIVEN two answers that were awaited since the same moment
+    # GIVEN two responses to requests sent at the same time
     now[0] = 102.0
     counter.arrived(100.0, 8000)
     now[0] = 103.0
     counter.arrived(100.0, 8000)
     assert counter.arriving == 3.0
-    # WHEN a small one comes after a long silence THEN next to nothing of that was the way
+    # WHEN a small response arrives after a long delay THEN almost none of it counts as transfer time
     now[0] = 120.0
     counter.arrived(104.0, 100)
     assert counter.arriving == pytest.approx(3.1)
-    # and a way that is known to be slow is the reason for all of it
+    # AND on a link that is known to be slow, all of it counts
     now[0] = 130.0
     counter.slow(125.0)
     assert counter.arriving == pytest.approx(8.1)

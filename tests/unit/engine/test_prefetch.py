@@ -1,4 +1,4 @@
-"""The first answers, fetched with nothing but a socket."""
+"""Prefetching of the first responses over a raw socket."""
 
 from __future__ import annotations
 
@@ -15,27 +15,27 @@ LISTING = "/containers/json?all=true"
 
 
 def parse(data: bytes, size: int = 7) -> bytes:
-    answer = ResponseParser()
-    while data and not answer.complete:
-        answer.feed(data[:size])
+    parser = ResponseParser()
+    while data and not parser.complete:
+        parser.feed(data[:size])
         data = data[size:]
-    return answer.finish()
+    return parser.finish()
 
 
 @pytest.mark.parametrize(
-    ("answer", "body"),
+    ("response", "body"),
     [
         (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]", b"[]"),
         (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n[\r\n1;x=y\r\n]\r\n0\r\n\r\n", b"[]"),
         (b"HTTP/1.0 200 OK\r\n\r\n[]", b"[]"),
     ],
 )
-def test_good_answers(answer: bytes, body: bytes) -> None:
-    assert parse(answer) == body
+def test_valid_responses_are_parsed(response: bytes, body: bytes) -> None:
+    assert parse(response) == body
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "response",
     [
         b"",
         b"rubbish",
@@ -45,85 +45,85 @@ def test_good_answers(answer: bytes, body: bytes) -> None:
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\nab",
     ],
 )
-def test_bad_answers(answer: bytes) -> None:
-    with pytest.raises(ValueError, match="answer"):
-        parse(answer)
+def test_invalid_responses_are_rejected(response: bytes) -> None:
+    with pytest.raises(ValueError, match="response"):
+        parse(response)
 
 
-async def test_an_answer_is_used_once_and_saves_the_request() -> None:
+async def test_prefetched_response_is_used_once() -> None:
     async with engine_double() as double:
         double.replies("GET /containers/json", [])
-        found = prefetch(double.socket_path, ["/version", "/info", LISTING])
-        await asyncio.to_thread(lambda: [found.wait(path, 10) for path in ("/version", "/info", LISTING)])
-        asked = len(double.requests)
-        async with double.engine(prefetch=found) as engine:
+        responses = prefetch(double.socket_path, ["/version", "/info", LISTING])
+        await asyncio.to_thread(lambda: [responses.wait(path, 10) for path in ("/version", "/info", LISTING)])
+        request_count = len(double.requests)
+        async with double.engine(prefetch=responses) as engine:
             await engine.info()
             await engine.list(Kind.CONTAINER)
-            assert len(double.requests) == asked == 3
+            assert len(double.requests) == request_count == 3
             assert engine.budget.requests == 3
             await engine.list(Kind.CONTAINER)
             assert double.requests[3:] == [f"GET /v1.45{LISTING}"]
 
 
-async def test_an_answer_that_lay_too_long_is_asked_for_again(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_expired_response_is_discarded(monkeypatch: pytest.MonkeyPatch) -> None:
     async with engine_double() as double:
-        found = prefetch(double.socket_path, ["/version"])
-        assert await asyncio.to_thread(found.wait, "/version", 10)
+        responses = prefetch(double.socket_path, ["/version"])
+        assert await asyncio.to_thread(responses.wait, "/version", 10)
         monkeypatch.setattr(prefetches, "MAX_AGE", -1.0)
-        assert await asyncio.to_thread(found.take, "/version", 10) is None
+        assert await asyncio.to_thread(responses.take, "/version", 10) is None
 
 
-async def test_a_failed_prefetch_is_asked_again_for_the_reason() -> None:
+async def test_failed_prefetch_is_repeated_to_get_the_error() -> None:
     async with engine_double() as double:
         double.replies("GET /containers/json", {"message": "broken"}, 500)
-        found = prefetch(double.socket_path, [LISTING])
-        async with double.engine(prefetch=found) as engine:
+        responses = prefetch(double.socket_path, [LISTING])
+        async with double.engine(prefetch=responses) as engine:
             with pytest.raises(Exception, match="Broken"):
                 await engine.list(Kind.CONTAINER)
 
 
-async def test_a_prefetch_that_hangs_ends_at_its_time_limit() -> None:
+async def test_hanging_prefetch_times_out() -> None:
     async def hang(exchange: Exchange) -> None:
         await exchange.hang()
 
     async with engine_double() as double:
         double.on("GET /slow", hang)
-        found = prefetch(double.socket_path, ["/slow"], timeout=0.1)
-        assert await asyncio.to_thread(found.take, "/slow", 10) is None
+        responses = prefetch(double.socket_path, ["/slow"], timeout=0.1)
+        assert await asyncio.to_thread(responses.take, "/slow", 10) is None
 
 
-async def test_events_wait_until_the_first_answers_are_shown() -> None:
+async def test_event_stream_waits_for_the_first_paint() -> None:
     async def listen(exchange: Exchange) -> None:
-        await exchange.begin_chunks()
+        await exchange.start_chunked()
         await exchange.hang()
 
     async with engine_double() as double:
-        # GIVEN an engine whose first answers were fetched already
+        # GIVEN an engine whose first responses are already prefetched
         double.on("GET /events", listen)
-        found = prefetch(double.socket_path, ["/version", "/info"])
-        await asyncio.to_thread(lambda: [found.wait(path, 10) for path in ("/version", "/info")])
-        async with double.engine(prefetch=found) as engine:
-            # WHEN its events are asked for, THEN the request waits for the picture of those answers
+        responses = prefetch(double.socket_path, ["/version", "/info"])
+        await asyncio.to_thread(lambda: [responses.wait(path, 10) for path in ("/version", "/info")])
+        async with double.engine(prefetch=responses) as engine:
+            # WHEN the event stream is opened, THEN the request waits until those responses are on screen
             stream = engine.events()
             opened = asyncio.create_task(stream.__aenter__())
             await engine.info()
             assert not opened.done()
             assert len(double.requests) == 2
-            found.shown.set()
+            responses.shown.set()
             await asyncio.wait_for(opened, 60)
             assert double.requests[2].startswith("GET /v1.45/events")
             await stream.__aexit__(None, None, None)
 
 
-async def test_a_small_answer_that_is_there_needs_no_thread(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_small_prefetched_response_needs_no_thread(monkeypatch: pytest.MonkeyPatch) -> None:
     async with engine_double() as double:
-        # GIVEN answers that have come, of which one is large
+        # GIVEN two prefetched responses, one of them large
         double.replies("GET /containers/json", [])
-        found = prefetch(double.socket_path, ["/version", LISTING])
-        await asyncio.to_thread(lambda: [found.wait(path, 10) for path in ("/version", LISTING)])
+        responses = prefetch(double.socket_path, ["/version", LISTING])
+        await asyncio.to_thread(lambda: [responses.wait(path, 10) for path in ("/version", LISTING)])
         monkeypatch.setattr(prefetches, "MAX_INLINE_BYTES", 10)
-        # THEN the small one is given at once, the large one stays for a thread
-        assert found.take_small(LISTING) == b"[]"
-        assert found.take_small("/version") is None
-        assert found.has("/version")
-        assert found.take_small("/nothing") is None
+        # THEN the small one is returned immediately, and the large one is left for a thread
+        assert responses.take_small(LISTING) == b"[]"
+        assert responses.take_small("/version") is None
+        assert responses.has("/version")
+        assert responses.take_small("/nothing") is None

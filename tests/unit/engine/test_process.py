@@ -1,4 +1,4 @@
-"""Checks that need a fresh interpreter: its imports, and its end."""
+"""Checks that need a fresh interpreter: imports and exit."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-#: Far more than ending takes, far less than the hour for which the engine would be waited for.
-GENEROUS = 60
+#: Far longer than an exit takes, and far shorter than the one-hour request timeout.
+TIMEOUT = 60
 
 EXIT_WITH_A_STREAM = """
 import asyncio, sys
@@ -26,7 +26,7 @@ async def main():
     engine = SdkEngine(transport_for(EndpointSpec("unix://" + sys.argv[1])), timeouts=Timeouts(read=3600, stream=3600))
     await engine.connect()
     engine._node_id = "n1"
-    asked = asyncio.create_task(engine.inspect(Key(Kind.NODE, "n1")))
+    request = asyncio.create_task(engine.inspect(Key(Kind.NODE, "n1")))
     stream = engine.events()
     opening = asyncio.create_task(stream.__aenter__())
     while engine.budget.requests < 3:
@@ -40,7 +40,7 @@ asyncio.run(main())
 
 @pytest.fixture
 def hanging_engine(tmp_path: Path) -> Iterator[str]:
-    """Answers ``/version``, and nothing else ever."""
+    """Responds to ``/version`` and to nothing else."""
     path = str(tmp_path / "engine.sock")
     body = b'{"ApiVersion": "1.45"}'
 
@@ -70,12 +70,12 @@ def hanging_engine(tmp_path: Path) -> Iterator[str]:
         connection.close()
 
 
-def test_nothing_keeps_the_interpreter_from_ending(hanging_engine: str) -> None:
+def test_pending_requests_do_not_block_interpreter_exit(hanging_engine: str) -> None:
     done = subprocess.run(
         [sys.executable, "-c", EXIT_WITH_A_STREAM, hanging_engine],
         capture_output=True,
         text=True,
-        timeout=GENEROUS,
+        timeout=TIMEOUT,
         check=False,
     )
     assert done.stdout == "leaving\n"
@@ -94,5 +94,5 @@ def test_nothing_keeps_the_interpreter_from_ending(hanging_engine: str) -> None:
 )
 def test_imports_stay_light(imported: str, forbidden: set[str]) -> None:
     code = f"import sys, {imported}; print('\\n'.join(sys.modules))"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=GENEROUS, check=True)
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=TIMEOUT, check=True)
     assert not forbidden & set(done.stdout.split())

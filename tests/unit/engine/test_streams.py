@@ -1,4 +1,4 @@
-"""Events, logs and stats, and every way in which they end."""
+"""Event, log and stats streams, and how they end."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def frame(text: str) -> bytes:
 
 def chunks(*pieces: bytes, then: Callable[[Exchange], Awaitable[None]]) -> Callable[[Exchange], Awaitable[None]]:
     async def handler(exchange: Exchange) -> None:
-        await exchange.begin_chunks()
+        await exchange.start_chunked()
         for piece in pieces:
             await exchange.chunk(piece)
         await then(exchange)
@@ -68,7 +68,7 @@ async def until(condition: Callable[[], bool]) -> None:
             await asyncio.sleep(0.005)
 
 
-async def test_events_arrive_whole_from_any_pieces() -> None:
+async def test_events_are_reassembled_across_chunks() -> None:
     line = event("start") + b"\n" + event("die") + b"\n"
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(line[:7], line[7:80], line[80:], then=hang))
@@ -81,7 +81,7 @@ async def test_events_arrive_whole_from_any_pieces() -> None:
 
 
 @pytest.mark.parametrize("end", [drop, finish])
-async def test_events_that_end_are_a_loss(end: Callable[[Exchange], Awaitable[None]]) -> None:
+async def test_end_of_the_event_stream_raises_disconnected(end: Callable[[Exchange], Awaitable[None]]) -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(event("start") + b"\n" + event("half")[:9], then=end))
         seen: list[Event] = []
@@ -90,7 +90,7 @@ async def test_events_that_end_are_a_loss(end: Callable[[Exchange], Awaitable[No
         assert [e.action for e in seen] == ["start"]
 
 
-async def test_an_event_that_cannot_be_read_leaves_a_gap_and_no_loss() -> None:
+async def test_malformed_event_becomes_a_gap() -> None:
     data = event("start") + b"\n{broken\n" + event("die") + b"\n"
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(data, then=drop))
@@ -101,7 +101,7 @@ async def test_an_event_that_cannot_be_read_leaves_a_gap_and_no_loss() -> None:
         assert seen[1].time == 1_000_000.0
 
 
-async def test_events_are_never_dropped_but_reported_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_event_overflow_raises_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(streams, "EVENT_CAPACITY", 10)
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(*[(event("start") + b"\n") * 8] * 5, then=hang))
@@ -125,7 +125,7 @@ async def test_leaving_the_context_ends_the_thread_and_the_connection() -> None:
             await gone.wait()
 
 
-async def test_a_cancelled_reader_leaves_nothing_behind() -> None:
+async def test_cancelling_the_reader_stops_the_thread() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(then=hang))
         task = asyncio.create_task(all_events(engine, []))
@@ -136,7 +136,7 @@ async def test_a_cancelled_reader_leaves_nothing_behind() -> None:
         await until(lambda: "events" not in thread_names())
 
 
-async def test_closing_the_engine_tells_the_reader() -> None:
+async def test_closing_the_engine_interrupts_the_reader() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /events", chunks(then=hang))
         async with engine.events() as batches:
@@ -147,7 +147,7 @@ async def test_closing_the_engine_tells_the_reader() -> None:
                 await waiting
 
 
-async def test_a_refused_stream_says_why() -> None:
+async def test_stream_of_a_missing_container_raises_not_found() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("GET /containers/c1/logs", {"message": "No such container: c1"}, 404)
         with pytest.raises(NotFound):
@@ -155,7 +155,7 @@ async def test_a_refused_stream_says_why() -> None:
                 pass
 
 
-async def test_a_stream_that_never_begins_is_timed_out() -> None:
+async def test_stream_without_a_response_times_out() -> None:
     async with engine_double() as double, double.engine(Timeouts(stream=0.2)) as engine:
         double.on("GET /events", hang)
         with pytest.raises(TimedOut):
@@ -164,11 +164,11 @@ async def test_a_stream_that_never_begins_is_timed_out() -> None:
 
 
 async def texts(double: EngineDouble, engine: SdkEngine, key: Key = LOG) -> list[str]:
-    found: list[str] = []
+    lines: list[str] = []
     async with engine.logs(key, LogOptions(tail=5, since=1.0, until=2.0)) as batches:
         async for batch in batches:
-            found += [line.text for line in batch.lines]
-    return found
+            lines += [line.text for line in batch.lines]
+    return lines
 
 
 async def test_a_log_ends_when_the_engine_ends_it() -> None:
@@ -181,14 +181,14 @@ async def test_a_log_ends_when_the_engine_ends_it() -> None:
         )
 
 
-async def test_a_log_that_is_cut_off_is_a_loss() -> None:
+async def test_truncated_log_raises_disconnected() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /containers/c1/logs", chunks(frame("a"), then=drop))
         with pytest.raises(Disconnected):
             await texts(double, engine)
 
 
-async def test_a_log_without_chunks_ends_with_its_length() -> None:
+async def test_unchunked_log_ends_at_content_length() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.replies("GET /containers/c1/logs", frame("a"))
         assert await texts(double, engine) == ["a"]
@@ -196,24 +196,24 @@ async def test_a_log_without_chunks_ends_with_its_length() -> None:
         assert await texts(double, engine) == []
 
 
-async def test_a_garbled_log_is_a_bad_answer() -> None:
+async def test_garbled_log_raises_bad_response() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /containers/c1/logs", chunks(frame("a") + b"\x01garbled frame", then=hang))
         with pytest.raises(BadResponse):
             await texts(double, engine)
 
 
-async def test_logs_of_services_ask_for_details() -> None:
+async def test_service_logs_request_details() -> None:
     async with engine_double() as double, double.engine() as engine:
         line = frame("com.docker.swarm.node.id=n7,com.docker.swarm.task.id=t9 hello")
         double.on("GET /services/s1/logs", chunks(line, then=finish))
         async with engine.logs(Key(Kind.SERVICE, "s1"), LogOptions()) as batches:
-            (found,) = (await anext(batches)).lines
-        assert (found.text, found.source, found.node_id) == ("hello", "t9", "n7")
+            (parsed,) = (await anext(batches)).lines
+        assert (parsed.text, parsed.source, parsed.node_id) == ("hello", "t9", "n7")
         assert "details=1" in double.requests[-1]
 
 
-async def test_a_reader_that_lags_is_told_how_much_it_missed(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_slow_reader_gets_the_skipped_line_count(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(streams, "LOG_CAPACITY", 10)
     ended, really_end = threading.Event(), Channel.end
 
@@ -232,14 +232,14 @@ async def test_a_reader_that_lags_is_told_how_much_it_missed(monkeypatch: pytest
         assert batch.skipped == 90
 
 
-async def test_stats_hand_out_the_newest_sample() -> None:
+async def test_stats_yield_the_newest_sample() -> None:
     async with engine_double() as double, double.engine() as engine:
         double.on("GET /containers/c1/stats", chunks(b'{"n":1}\n{"n":2}\n', then=hang))
         async with engine.stats("c1") as samples:
             assert await anext(samples) == {"n": 2}
 
 
-async def test_many_pieces_are_one_wake_up(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_many_puts_cause_one_wakeup(monkeypatch: pytest.MonkeyPatch) -> None:
     channel: Channel[int] = Channel(100, dropping=True)
     wakes = 0
     real = channel._wake
@@ -258,13 +258,13 @@ async def test_many_pieces_are_one_wake_up(monkeypatch: pytest.MonkeyPatch) -> N
     assert await channel.get() is None
 
 
-async def test_a_channel_that_may_not_drop_overflows() -> None:
+async def test_non_dropping_channel_raises_overflow() -> None:
     channel: Channel[int] = Channel(2, dropping=False)
     with pytest.raises(Overflow):
         channel.put([1, 2, 3])
 
 
-async def test_a_channel_hands_out_no_more_at_once_than_one_turn_of_the_loop_may_cost() -> None:
+async def test_channel_limits_the_batch_size() -> None:
     channel: Channel[int] = Channel(2 * MAX_BATCH_SIZE, dropping=True)
     channel.put(range(2 * MAX_BATCH_SIZE + 10))
     first, second = await channel.get(), await channel.get()

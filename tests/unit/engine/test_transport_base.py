@@ -1,4 +1,4 @@
-"""Folders for private sockets: what killed processes have left behind is taken away, and nothing else."""
+"""Cleanup of private socket directories left behind by killed processes."""
 
 from __future__ import annotations
 
@@ -17,40 +17,40 @@ HOUR_AGO = 1_000_000.0
 
 @pytest.fixture
 def base() -> Iterator[Path]:
-    """A folder whose sockets have short paths, whatever pytest's own is called."""
+    """A directory with a path short enough for sockets, unlike ``tmp_path``."""
     with tempfile.TemporaryDirectory(prefix="sweep-", dir="/tmp") as folder:
         yield Path(folder)
 
 
-def left(base: Path, name: str, *files: str, old: bool = True, mode: int = 0o700) -> Path:
-    """A folder with sockets on which nobody listens."""
-    made = base / name
-    made.mkdir(mode=mode)
-    made.chmod(mode)
+def leftover(base: Path, name: str, *files: str, old: bool = True, mode: int = 0o700) -> Path:
+    """Creates a directory with stale sockets."""
+    directory = base / name
+    directory.mkdir(mode=mode)
+    directory.chmod(mode)
     for file in files:
         with socket.socket(socket.AF_UNIX) as bound:
-            bound.bind(str(made / file))
+            bound.bind(str(directory / file))
     if old:
-        os.utime(made, (HOUR_AGO, HOUR_AGO))
-    return made
+        os.utime(directory, (HOUR_AGO, HOUR_AGO))
+    return directory
 
 
-def test_what_a_killed_process_left_is_taken_away(base: Path) -> None:
-    dead, empty = left(base, "dnet-dead", "engine.sock"), left(base, "dnet-empty")
+def test_sweep_removes_stale_directories(base: Path) -> None:
+    dead, empty = leftover(base, "dnet-dead", "engine.sock"), leftover(base, "dnet-empty")
     sweep(str(base))
     assert not dead.exists()
     assert not empty.exists()
 
 
-def test_what_lives_is_young_or_not_ours_stays(base: Path) -> None:
-    # GIVEN a socket that is listened on, and other things that are called alike
-    live = left(base, "dnet-live")
+def test_sweep_keeps_live_recent_and_foreign_directories(base: Path) -> None:
+    # GIVEN a listening socket, and other entries with similar names
+    live = leftover(base, "dnet-live")
     kept = [
-        left(base, "dnet-young", "engine.sock", old=False),
-        left(base, "dnet-open", "engine.sock", mode=0o755),
-        left(base, "other", "engine.sock"),
+        leftover(base, "dnet-young", "engine.sock", old=False),
+        leftover(base, "dnet-open", "engine.sock", mode=0o755),
+        leftover(base, "other", "engine.sock"),
     ]
-    file = left(base, "dnet-file", "engine.sock")
+    file = leftover(base, "dnet-file", "engine.sock")
     (file / "notes").write_text("mine")
     os.utime(file, (HOUR_AGO, HOUR_AGO))
     (base / "dnet-link").symlink_to(kept[0])
@@ -58,9 +58,9 @@ def test_what_lives_is_young_or_not_ours_stays(base: Path) -> None:
         listening.bind(str(live / "engine.sock"))
         listening.listen(1)
         os.utime(live, (HOUR_AGO, HOUR_AGO))
-        # WHEN leftovers are looked for
+        # WHEN the directory is swept
         sweep(str(base))
-        # THEN all of it stays, and nobody was connected to
+        # THEN nothing is removed, and no connection was made to the socket
         assert (live / "engine.sock").exists()
         listening.setblocking(False)
         with pytest.raises(BlockingIOError):
@@ -70,17 +70,17 @@ def test_what_lives_is_young_or_not_ours_stays(base: Path) -> None:
     sweep(str(base / "nowhere"))
 
 
-def test_the_first_folder_of_a_process_sweeps(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_first_private_directory_triggers_a_sweep(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(PrivateDirectory, "_swept", False)
     monkeypatch.setattr(tempfile, "tempdir", str(base))
-    dead = left(base, "dnet-dead", "engine.sock")
-    made = PrivateDirectory()
+    dead = leftover(base, "dnet-dead", "engine.sock")
+    first = PrivateDirectory()
     assert not dead.exists()
     # AND only the first
-    again = left(base, "dnet-again", "engine.sock")
+    again = leftover(base, "dnet-again", "engine.sock")
     other = PrivateDirectory()
     assert again.exists()
-    assert os.stat(made.path).st_mode & 0o777 == 0o700
-    made.remove()
+    assert os.stat(first.path).st_mode & 0o777 == 0o700
+    first.remove()
     other.remove()
-    assert not os.path.exists(made.path)
+    assert not os.path.exists(first.path)

@@ -28,7 +28,7 @@ def spec(path: Path | str) -> EndpointSpec:
     return EndpointSpec(f"unix://{path}")
 
 
-async def test_a_listening_socket_is_used_as_it_is(listener: Path) -> None:
+async def test_listening_socket_is_used_directly(listener: Path) -> None:
     transport = transport_for(spec(listener))
     assert await transport.open() == str(listener)
     assert transport.endpoint == f"unix://{listener}"
@@ -36,25 +36,25 @@ async def test_a_listening_socket_is_used_as_it_is(listener: Path) -> None:
 
 
 async def test_a_missing_socket(tmp_path: Path) -> None:
-    with pytest.raises(Unreachable, match=r"There is no socket .*missing") as caught:
+    with pytest.raises(Unreachable, match=r"The socket .*missing does not exist") as caught:
         await transport_for(spec(tmp_path / "missing")).open()
     assert "Docker" in caught.value.hint
 
 
-async def test_a_file_is_no_socket(tmp_path: Path) -> None:
+async def test_regular_file_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(Unreachable, match="is not a socket"):
         await transport_for(spec(tmp_path / "file")).open()
 
 
-async def test_a_socket_that_nobody_listens_at(tmp_path: Path) -> None:
+async def test_socket_without_a_listener_is_unreachable(tmp_path: Path) -> None:
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(str(tmp_path / "left"))
-    with pytest.raises(Unreachable, match="Nothing listens at"):
+    with pytest.raises(Unreachable, match="Nothing is listening on"):
         await transport_for(spec(tmp_path / "left")).open()
 
 
-async def test_a_listener_that_takes_no_connections(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_full_listen_backlog_times_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(local, "_CONNECT_TIMEOUT", 0.2)
     path = str(tmp_path / "full")
     with socket.socket(socket.AF_UNIX) as server:
@@ -70,7 +70,7 @@ async def test_a_listener_that_takes_no_connections(tmp_path: Path, monkeypatch:
                     client.connect(path)
                 except BlockingIOError:
                     break
-            with pytest.raises(TimedOut, match="does not take connections"):
+            with pytest.raises(TimedOut, match="does not accept connections"):
                 await transport_for(spec(path)).open()
         finally:
             for client in clients:
@@ -101,9 +101,7 @@ def as_user(monkeypatch: pytest.MonkeyPatch, groups: list[str], members: list[st
     monkeypatch.setattr(local, "_members", lambda gid: members)
 
 
-def test_permission_denied_names_owner_group_mode_and_the_way_in(
-    listener: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_permission_denied_names_group_mode_and_fix(listener: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     as_user(monkeypatch, ["alice", "sudo"], [])
     os.chmod(listener, 0o660)
     error = local.explain(str(listener), PermissionError(13, "Permission denied"))
@@ -113,7 +111,7 @@ def test_permission_denied_names_owner_group_mode_and_the_way_in(
     assert "usermod -aG docker alice" in error.hint
 
 
-def test_permission_denied_to_someone_who_joined_the_group_only_now(
+def test_permission_denied_after_joining_the_group_suggests_new_login(
     listener: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     as_user(monkeypatch, ["alice"], ["alice"])
@@ -123,24 +121,22 @@ def test_permission_denied_to_someone_who_joined_the_group_only_now(
     assert "usermod" not in error.hint
 
 
-def test_permission_denied_where_the_group_may_not_write_either(
-    listener: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_usermod_is_not_suggested_if_the_group_cannot_write(listener: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     as_user(monkeypatch, ["alice"], [])
     os.chmod(listener, 0o600)
     error = local.explain(str(listener), PermissionError(13, "Permission denied"))
     assert "usermod" not in error.hint
 
 
-def test_permission_denied_by_a_folder_on_the_way(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_permission_denied_by_a_parent_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     as_user(monkeypatch, ["alice"], [])
     closed = tmp_path / "closed"
     monkeypatch.setattr(os, "access", lambda path, mode: path != str(closed))
     error = local.explain(str(closed / "engine.sock"), PermissionError(13, "Permission denied"))
     assert isinstance(error, PermissionRefused)
-    assert f"may not enter {closed}" in str(error)
+    assert f"has no permission to enter {closed}" in str(error)
 
 
-def test_a_scheme_without_a_transport_is_refused_in_words() -> None:
-    with pytest.raises(Unsupported, match="needs a transport for odd"):
+def test_unknown_scheme_is_unsupported() -> None:
+    with pytest.raises(Unsupported, match="uses the unsupported scheme odd"):
         transport_for(EndpointSpec("odd://host"))

@@ -95,7 +95,7 @@ class TcpDouble:
 
 
 def engine(connection: socket.socket) -> None:
-    """Answers a ping; anything else it takes until the input is closed, and then sends back, with a farewell."""
+    """Responds to a ping; echoes anything else after EOF, followed by ``|bye``."""
     data = connection.recv(65536)
     if data.startswith(b"GET /_ping"):
         connection.sendall(PONG)
@@ -111,10 +111,10 @@ def engine(connection: socket.socket) -> None:
 
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
-    made = Authority(tmp_path_factory.mktemp("ca"), "ca")
-    made.issue("server")
-    made.issue("client")
-    return made
+    ca = Authority(tmp_path_factory.mktemp("ca"), "ca")
+    ca.issue("server")
+    ca.issue("client")
+    return ca
 
 
 @pytest.fixture
@@ -141,8 +141,8 @@ def material(authority: Authority, *, client: bool = True) -> TlsMaterial:
 
 
 @contextlib.asynccontextmanager
-async def opened(port: int, found: TlsMaterial | None) -> AsyncIterator[tuple[Transport, str]]:
-    transport = transport_for(EndpointSpec(f"tcp://127.0.0.1:{port}", tls=found))
+async def opened(port: int, tls_material: TlsMaterial | None) -> AsyncIterator[tuple[Transport, str]]:
+    transport = transport_for(EndpointSpec(f"tcp://127.0.0.1:{port}", tls=tls_material))
     try:
         yield transport, await transport.open()
     finally:
@@ -150,8 +150,10 @@ async def opened(port: int, found: TlsMaterial | None) -> AsyncIterator[tuple[Tr
 
 
 @pytest.mark.parametrize("encrypted", [False, True])
-async def test_half_close_passes_both_ways(authority: Authority, servers: list[TcpDouble], encrypted: bool) -> None:
-    # GIVEN an engine that answers only after its input was closed
+async def test_half_close_works_in_both_directions(
+    authority: Authority, servers: list[TcpDouble], encrypted: bool
+) -> None:
+    # GIVEN an engine that responds only after EOF
     servers.append(TcpDouble(engine, server_context(authority) if encrypted else None))
     async with opened(servers[0].port, material(authority) if encrypted else None) as (_, path):
         # WHEN a client sends a lot and closes its direction
@@ -165,7 +167,7 @@ async def test_half_close_passes_both_ways(authority: Authority, servers: list[T
         writer.close()
 
 
-async def test_the_socket_is_private_and_goes_with_the_transport(servers: list[TcpDouble]) -> None:
+async def test_socket_is_private_and_removed_on_close(servers: list[TcpDouble]) -> None:
     servers.append(TcpDouble(engine))
     async with opened(servers[0].port, None) as (transport, path):
         assert os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o700
@@ -182,7 +184,7 @@ async def test_a_refused_port(servers: list[TcpDouble]) -> None:
             pass
 
 
-async def test_a_silent_port(servers: list[TcpDouble], monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unresponsive_port_times_out(servers: list[TcpDouble], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tls, "_CONNECT_TIMEOUT", 0.2)
 
     def silent(connection: socket.socket) -> None:
@@ -190,12 +192,12 @@ async def test_a_silent_port(servers: list[TcpDouble], monkeypatch: pytest.Monke
             pass
 
     servers.append(TcpDouble(silent))
-    with pytest.raises(TimedOut, match="does not answer"):
+    with pytest.raises(TimedOut, match="does not respond"):
         async with opened(servers[0].port, None):
             pass
 
 
-async def test_a_certificate_that_our_ca_did_not_sign(
+async def test_certificate_from_another_ca_is_rejected(
     authority: Authority, servers: list[TcpDouble], tmp_path: Path
 ) -> None:
     other = Authority(tmp_path, "other")
@@ -212,35 +214,35 @@ async def test_verification_may_be_skipped(authority: Authority, servers: list[T
         assert path
 
 
-async def test_an_engine_that_wants_a_certificate_of_ours(authority: Authority, servers: list[TcpDouble]) -> None:
+async def test_missing_client_certificate_is_reported(authority: Authority, servers: list[TcpDouble]) -> None:
     servers.append(TcpDouble(engine, server_context(authority)))
     with pytest.raises(PermissionRefused, match="requires a client certificate"):
         async with opened(servers[0].port, material(authority, client=False)):
             pass
 
 
-async def test_tls_to_a_port_without(authority: Authority, servers: list[TcpDouble]) -> None:
+async def test_tls_to_a_plain_port(authority: Authority, servers: list[TcpDouble]) -> None:
     servers.append(TcpDouble(lambda c: c.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")))
     with pytest.raises(Unreachable, match="not with TLS"):
         async with opened(servers[0].port, material(authority)):
             pass
 
 
-async def test_plain_to_a_port_with_tls(servers: list[TcpDouble]) -> None:
+async def test_plain_http_to_a_tls_port(servers: list[TcpDouble]) -> None:
     def go_tls(connection: socket.socket) -> None:
         connection.recv(1024)
         connection.sendall(b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 
     servers.append(TcpDouble(go_tls))
-    with pytest.raises(Unreachable, match="speaks only TLS") as caught:
+    with pytest.raises(Unreachable, match="requires TLS") as caught:
         async with opened(servers[0].port, None):
             pass
     assert "DOCKER_TLS_VERIFY" in caught.value.hint
 
 
-async def test_something_else_answers(servers: list[TcpDouble]) -> None:
+async def test_non_docker_server_is_reported(servers: list[TcpDouble]) -> None:
     servers.append(TcpDouble(lambda c: c.sendall(b"SSH-2.0-OpenSSH_9.2\r\n")))
-    with pytest.raises(Unreachable, match="no Docker engine"):
+    with pytest.raises(Unreachable, match="not a Docker engine"):
         async with opened(servers[0].port, None):
             pass
 
@@ -251,17 +253,17 @@ def test_broken_certificate_files(tmp_path: Path) -> None:
         tls.ssl_context(TlsMaterial(tmp_path / "ca.pem"), "tcp://h")
 
 
-def test_an_unresolvable_name_is_one_sentence() -> None:
+def test_unresolvable_host_name_is_reported() -> None:
     error = tls.explain(EndpointSpec("tcp://nowhere:2375"), socket.gaierror(-2, "Name or service not known"))
     assert str(error) == "The host name nowhere cannot be resolved."
 
 
-def test_a_name_with_several_addresses_that_all_refuse() -> None:
-    # GIVEN what asyncio says of localhost, where both of its addresses refuse
-    told = (
+def test_refusal_by_all_addresses_is_reported_once() -> None:
+    # GIVEN asyncio's error when both addresses of localhost refuse the connection
+    message = (
         "Multiple exceptions: [Errno 111] Connect call failed ('::1', 2375), [Errno 111] Connect call failed ('x', 1)"
     )
-    # WHEN it is explained THEN it says what one of them would say
-    assert str(tls.explain(EndpointSpec("tcp://localhost:2375"), OSError(told))) == (
+    # WHEN it is explained THEN the message is the same as for one address
+    assert str(tls.explain(EndpointSpec("tcp://localhost:2375"), OSError(message))) == (
         "tcp://localhost:2375 refuses connections."
     )

@@ -1,4 +1,4 @@
-"""Engine JSON of all ages becomes the same model values, and what is broken costs only itself."""
+"""Decoding of JSON from all engine versions; a malformed value does not affect the others."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def test_a_null_listing_is_empty(function: Any) -> None:
     assert function(b"null") == []
 
 
-def test_one_odd_object_costs_only_itself_and_one_odd_value_only_itself() -> None:
+def test_malformed_objects_and_values_do_not_affect_others() -> None:
     odd = {
         **CONTAINER,
         "Id": "b",
@@ -78,26 +78,26 @@ def test_one_odd_object_costs_only_itself_and_one_odd_value_only_itself() -> Non
         "State": None,
         "NetworkSettings": {"Networks": {"n": {"IPPrefixLen": "x", "IPAddress": "10.0.0.9"}, "m": None}},
     }
-    found = decode.containers(dump([CONTAINER, 5, None, "x", {"Id": ""}, odd, CONTAINER]), "", NOW)
-    assert [c.id[:1] for c in found] == ["a", "b", "a"]
-    assert found[1].labels == {"a": "1", "b": ""}
-    assert [p.container_port for p in found[1].ports] == [80, 0]
-    assert found[1].created is None
-    assert found[1].networks[0].ipv4 == "10.0.0.9"
+    containers = decode.containers(dump([CONTAINER, 5, None, "x", {"Id": ""}, odd, CONTAINER]), "", NOW)
+    assert [c.id[:1] for c in containers] == ["a", "b", "a"]
+    assert containers[1].labels == {"a": "1", "b": ""}
+    assert [p.container_port for p in containers[1].ports] == [80, 0]
+    assert containers[1].created is None
+    assert containers[1].networks[0].ipv4 == "10.0.0.9"
 
 
 @pytest.mark.parametrize("data", [b"", b"[", b'{"message":"x"}', b"[1,", b"\xff\xfe", b"[" * 100_000])
-def test_what_is_no_listing_is_a_bad_answer(data: bytes) -> None:
+def test_invalid_listing_raises_bad_response(data: bytes) -> None:
     with pytest.raises(BadResponse):
         decode.containers(data, "", NOW)
 
 
-def test_bytes_that_are_no_utf8_become_replacement_characters() -> None:
+def test_invalid_utf8_is_replaced() -> None:
     [c] = decode.containers(b'[{"Id":"x","Image":"\xff\xfe!"}]', "", NOW)
     assert c.image.endswith("!")
 
 
-def test_health_of_newer_engines_is_a_field_of_its_own() -> None:
+def test_health_field_of_newer_engines_is_used() -> None:
     [c] = decode.containers(
         dump([{**CONTAINER, "Status": "Up 3 seconds", "Health": {"Status": "unhealthy", "FailingStreak": 3}}]), "", NOW
     )
@@ -105,7 +105,7 @@ def test_health_of_newer_engines_is_a_field_of_its_own() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "age", "health", "code"),
+    ("text", "age", "health", "code"),
     [
         ("Up Less than a second", 0.0, "", None),
         ("Up 1 second (health: starting)", 1.0, "starting", None),
@@ -121,8 +121,8 @@ def test_health_of_newer_engines_is_a_field_of_its_own() -> None:
         ("", None, "", None),
     ],
 )
-def test_status_words(words: str, age: float | None, health: str, code: int | None) -> None:
-    assert parse(words) == (age, health, code)
+def test_status_text_is_parsed(text: str, age: float | None, health: str, code: int | None) -> None:
+    assert parse(text) == (age, health, code)
 
 
 def test_times() -> None:
@@ -211,7 +211,7 @@ def test_service_modes(mode: object, expected: object) -> None:
     assert (s.mode, s.replicas) == expected
 
 
-def test_old_specs_keep_networks_beside_the_task_template_and_ports_only_in_the_spec() -> None:
+def test_legacy_service_networks_and_ports() -> None:
     [s] = decode.services(
         dump(
             [
@@ -417,14 +417,14 @@ def test_events() -> None:
     assert second.attributes == {}
 
 
-def test_a_malformed_event_line_is_a_bad_answer_but_an_odd_attribute_is_not() -> None:
+def test_malformed_event_line_fails_but_odd_attribute_does_not() -> None:
     [event] = decode.events(b'{"Type":"x","Actor":{"ID":1,"Attributes":{"a":2}}}\n', "")
     assert (event.id, event.attributes) == ("1", {"a": "2"})
     with pytest.raises(BadResponse):
         decode.events(b'{"Type":"x"}\n{"Type":\n', "")
 
 
-def test_helpers_of_our_own_are_in_no_list() -> None:
+def test_helper_containers_are_hidden() -> None:
     helper = {**CONTAINER, "Id": "h", "Labels": {"dnet-tui.helper": "1"}}
     assert [c.id for c in decode.containers(dump([helper, CONTAINER]), "", NOW)] == [CONTAINER["Id"]]
 
@@ -457,7 +457,7 @@ def test_container_detail() -> None:
         decode.container_detail([])
 
 
-def test_what_nodes_have_and_tasks_reserve_of_generic_resources() -> None:
+def test_generic_resources_of_nodes_services_and_tasks() -> None:
     named = [{"NamedResourceSpec": {"Kind": "GPU", "Value": f"UUID{i}"}} for i in range(2)]
     disks = {"DiscreteResourceSpec": {"Kind": "SSD", "Value": 3}}
     (node,) = decode.nodes(dump([{"ID": "n", "Description": {"Resources": {"GenericResources": [*named, disks]}}}]))

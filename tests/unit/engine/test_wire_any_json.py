@@ -1,4 +1,4 @@
-"""The wire turns any answer of an engine into model values or ``BadAnswer``, and nothing else happens."""
+"""Any engine response decodes to model values or raises ``BadResponse``, never another exception."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from backends.wire.lenient import Wire
 
 
 def _names() -> list[str]:
-    """Every field that the wire knows, so that odd values land where they may hurt."""
+    """Returns all wire field names, so that generated values reach the decoders."""
     modules = (container, detail, engine, event, network, node, service_json, storage, swarm, task)
     structs = {c for m in modules for c in vars(m).values() if isinstance(c, type) and issubclass(c, Wire)}
     return sorted({f.encode_name for s in structs for f in msgspec.structs.fields(s)})

@@ -1,4 +1,4 @@
-"""What the demo's nodes answer about their networks: it fits the swarm, and itself."""
+"""The demo's network probe results are consistent with the swarm and with each other."""
 
 from __future__ import annotations
 
@@ -35,72 +35,78 @@ def tasks(world: World, network: str) -> Iterator[tuple[FakeHost, str, Obj]]:
     for task in world.tasks.values():
         host = world.host_of(task.get("NodeID", ""))
         if host is not None and is_up(world, host) and task["Status"]["State"] == "running":
-            for one in task["NetworksAttachments"]:
-                if one["Network"]["ID"] == network:
-                    yield host, one["Addresses"][0].partition("/")[0], task
+            for attachment in task["NetworksAttachments"]:
+                if attachment["Network"]["ID"] == network:
+                    yield host, attachment["Addresses"][0].partition("/")[0], task
 
 
-def test_each_node_knows_the_way_to_every_task_on_its_overlays() -> None:
+def test_each_node_has_overlay_entries_for_every_remote_task() -> None:
     world, seen = healthy().world, 0
     for key, network in world.networks.items():
         for host in world.hosts.values():
             if (key, host.name) not in world.balancers or not is_up(world, host):
                 continue
-            found = handle_request(world, host.node_id, {"do": "overlay", "at": key[:10]})
-            peers = {one["IP"] for one in network_inspect(world, host, network, verbose=False)["Peers"]}
+            overlay = handle_request(world, host.node_id, {"do": "overlay", "at": key[:10]})
+            peers = {peer["IP"] for peer in network_inspect(world, host, network, verbose=False)["Peers"]}
             assert host.address in peers
             for other, address, _ in tasks(world, key):
                 if other is not host:
                     seen += 1
-                    assert found["neighbours"][address] == mac(address)
-                    assert found["forwarding"][mac(address)] == other.address
+                    assert overlay["neighbours"][address] == mac(address)
+                    assert overlay["forwarding"][mac(address)] == other.address
                     assert other.address in peers
     assert seen > 100
 
 
-def test_a_load_balancer_sends_to_the_running_tasks_alone() -> None:
+def test_load_balancer_targets_only_running_tasks() -> None:
     world = healthy().world
     network = next(key for key, one in world.networks.items() if one["Name"] == "shop_frontend")
     api = next(one for one in world.services.values() if one["Spec"]["Name"] == "shop_api")
-    virtual = next(one["Addr"][:-3] for one in api["Endpoint"]["VirtualIPs"] if one["NetworkID"] == network)
-    found = handle_request(world, world.hosts["worker-3"].node_id, {"do": "balancer", "at": f"lb_{network[:9]}"})
-    assert set(found["targets"][virtual]) == {
+    vip = next(one["Addr"][:-3] for one in api["Endpoint"]["VirtualIPs"] if one["NetworkID"] == network)
+    balancer = handle_request(world, world.hosts["worker-3"].node_id, {"do": "balancer", "at": f"lb_{network[:9]}"})
+    assert set(balancer["targets"][vip]) == {
         a for _, a, task in tasks(world, network) if task["ServiceID"] == api["ID"]
     }
 
 
-def test_everybody_is_reached_at_what_is_listened_on() -> None:
-    """From each container to each other one on its networks: name, ping, and each port that a program listens on."""
+def test_all_containers_on_a_network_reach_each_other() -> None:
+    """Checks ping and every listening port between the containers of each network."""
     world, seen = healthy().world, 0
     for network in world.networks:
-        boxes = [one for one in endpoint_index(world).by_network[network].values() if one.container is not None]
-        for one in boxes[:4]:
-            assert one.container is not None
-            at, to = one.container["Id"], [other.address for other in boxes]
+        endpoints = [
+            endpoint
+            for endpoint in endpoint_index(world).by_network[network].values()
+            if endpoint.container is not None
+        ]
+        for endpoint in endpoints[:4]:
+            assert endpoint.container is not None
+            at, to = endpoint.container["Id"], [other.address for other in endpoints]
             pinged = handle_request(
-                world, one.host.node_id, {"do": "ping", "at": at, "to": to, "sizes": [84], "limit": 1}
+                world, endpoint.host.node_id, {"do": "ping", "at": at, "to": to, "sizes": [84], "limit": 1}
             )
             assert {ping["result"] for ping in pinged["pinged"]} == {"ok"}
-            for other in boxes:
+            for other in endpoints:
                 assert other.container is not None
-                told = handle_request(world, other.host.node_id, {"do": "container", "at": other.container["Id"]})
-                calls = [[other.address, s["port"]] for s in told["sockets"] if s["local"] == "0.0.0.0"]
-                found = handle_request(world, one.host.node_id, {"do": "connect", "at": at, "to": calls, "limit": 1})
-                assert {call["result"] for call in found["connected"]} <= {"open"}
+                probe = handle_request(world, other.host.node_id, {"do": "container", "at": other.container["Id"]})
+                calls = [[other.address, s["port"]] for s in probe["sockets"] if s["local"] == "0.0.0.0"]
+                response = handle_request(
+                    world, endpoint.host.node_id, {"do": "connect", "at": at, "to": calls, "limit": 1}
+                )
+                assert {call["result"] for call in response["connected"]} <= {"open"}
                 seen += len(calls)
     assert seen > 100
 
 
-def test_the_mesh_loses_what_the_node_that_was_called_cannot_hand_on() -> None:
+def test_routing_mesh_times_out_when_vxlan_is_blocked() -> None:
     scene = healthy()
     scene.world.network_faults.append(lost("manager-1", "worker-1", "4789 udp"))
     nodes = scene.world.hosts
     to = [[nodes[name].address, 3306] for name in ("manager-1", "manager-2")] + [["203.0.113.77", 443]]
-    found = handle_request(scene.world, nodes["worker-2"].node_id, {"do": "connect", "to": to, "limit": 1})
-    assert [one["result"] for one in found["connected"]] == ["silent", "open", "open"]
+    response = handle_request(scene.world, nodes["worker-2"].node_id, {"do": "connect", "to": to, "limit": 1})
+    assert [one["result"] for one in response["connected"]] == ["timed out", "open", "open"]
 
 
-def test_a_container_that_has_gone_is_refused_in_the_words_of_the_program() -> None:
+def test_unknown_container_or_network_gives_the_probe_error() -> None:
     world = healthy().world
     assert handle_request(world, "", {"do": "container", "at": "a" * 64}) == {
         "problem": "the container does not run here"
@@ -136,11 +142,11 @@ async def traced(scene: Scene, source: str, target: str) -> TraceReport:
 async def test_a_fault_between_nodes_is_found(fault: object, cause: FaultCause | None) -> None:
     scene = healthy()
     scene.world.network_faults.extend([fault] if fault else [])  # type: ignore[list-item]
-    found = (await traced(scene, "webapp1", "mysql")).fault
-    assert (found.cause if found is not None else None) is cause
+    detected = (await traced(scene, "webapp1", "mysql")).fault
+    assert (detected.cause if detected is not None else None) is cause
 
 
-async def test_a_client_that_calls_replaced_tasks_is_found() -> None:
-    found = (await traced(healthy(), "shop_web", "shop_api")).fault
-    assert found is not None
-    assert found.cause is FaultCause.CACHED_ADDRESS
+async def test_cached_address_of_a_replaced_task_is_detected() -> None:
+    fault = (await traced(healthy(), "shop_web", "shop_api")).fault
+    assert fault is not None
+    assert fault.cause is FaultCause.CACHED_ADDRESS

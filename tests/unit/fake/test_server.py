@@ -19,11 +19,11 @@ from backends.fake.clock import FIXED_TIME
 from backends.fake.scenario import SCENARIOS
 from backends.wire import decode
 
-LIMIT = 60.0
+TIMEOUT = 60.0
 
 
 class Client:
-    """Small HTTP client; every wait has an end."""
+    """Minimal HTTP client with a timeout on every wait."""
 
     def __init__(self, path: str) -> None:
         self.path = path
@@ -39,7 +39,7 @@ class Client:
         return reader, writer
 
     async def head(self, reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
-        text = (await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), LIMIT)).decode()
+        text = (await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), TIMEOUT)).decode()
         first, *rest = text.split("\r\n")
         pairs = (line.partition(": ") for line in rest if line)
         return int(first.split(" ")[1]), {k.lower(): v for k, _, v in pairs}
@@ -48,7 +48,7 @@ class Client:
         reader, writer = await self.open(method, target, body, Connection="close")
         try:
             status, headers = await self.head(reader)
-            return status, headers, await asyncio.wait_for(reader.read(), LIMIT)
+            return status, headers, await asyncio.wait_for(reader.read(), TIMEOUT)
         finally:
             writer.close()
 
@@ -69,7 +69,7 @@ class Client:
 
         async def take() -> Any:
             while not pending:
-                size = int(await asyncio.wait_for(reader.readline(), LIMIT), 16)
+                size = int(await asyncio.wait_for(reader.readline(), TIMEOUT), 16)
                 data = await reader.readexactly(size + 2)
                 pending.extend(json.loads(line) for line in data.splitlines() if line)
             return pending.pop(0)
@@ -82,7 +82,7 @@ class Client:
 
 async def until(condition: Callable[[], Any]) -> None:
     """Polls until ``condition()`` holds; fails after a while."""
-    async with asyncio.timeout(LIMIT):
+    async with asyncio.timeout(TIMEOUT):
         while not condition():
             await asyncio.sleep(0.01)
 
@@ -102,17 +102,17 @@ def client(demo: FakeServer) -> Client:
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-async def test_every_scenario_is_understood_by_the_wire(name: str) -> None:
+async def test_every_scenario_can_be_decoded(name: str) -> None:
     # GIVEN any scenario
     async with FakeServer(name, count=30) as server:
         client = Client(server.socket_path)
-        # WHEN all that one engine can tell is read
+        # WHEN the engine's own objects are listed
         _, _, info = await client.raw("GET", "/info")
         _, _, version = await client.raw("GET", "/version")
         engine = decode.engine_info(info, version)
         _, _, containers = await client.raw("GET", "/containers/json?all=true")
         _, _, networks = await client.raw("GET", "/networks")
-        # THEN the wire finds as many objects as there are
+        # THEN all objects are decoded
         host = server.api.host
         assert engine.containers == len(decode.containers(containers, "n", server.world.now()))
         assert len(decode.networks(networks, "n")) >= len(host.networks)
@@ -132,14 +132,14 @@ async def test_every_scenario_is_understood_by_the_wire(name: str) -> None:
             assert expires > server.world.now()
 
 
-async def test_the_demo_is_the_swarm_of_the_design(demo: FakeServer, client: Client) -> None:
+async def test_demo_has_the_expected_services_and_nodes(demo: FakeServer, client: Client) -> None:
     # GIVEN the demo at 14:32:07
     assert int(demo.world.now()) == int(FIXED_TIME)
     # WHEN its services and nodes are listed
     _, _, body = await client.raw("GET", "/services?status=true")
     services = {s.name: s for s in decode.services(body)}
     nodes = {n.name: n for n in decode.nodes((await client.raw("GET", "/nodes"))[2])}
-    # THEN they are those on its screens
+    # THEN they are as expected
     assert len(services) == 14
     assert {s.stack for s in services.values()} == {"", "edge", "observe", "shop"}
     counts = {name: (s.running, s.desired) for name, s in services.items()}
@@ -165,10 +165,10 @@ async def test_several_engines_of_one_swarm_share_a_world(demo: FakeServer) -> N
     # GIVEN a second server for worker-1 of the same scene
     async with FakeServer(demo.scene, node="worker-1") as worker:
         client = Client(worker.socket_path)
-        # WHEN it is asked
+        # WHEN it is queried
         names = [c["Names"][0] for c in await client.get("/containers/json")]
         status, _, body = await client.raw("GET", "/services")
-        # THEN it tells its own containers, and nothing of the swarm
+        # THEN it lists its own containers and rejects swarm requests
         assert any(name.startswith("/mysql.1.") for name in names)
         assert status == 503
         assert b"This node is not a swarm manager. Worker nodes" in body
@@ -177,7 +177,7 @@ async def test_several_engines_of_one_swarm_share_a_world(demo: FakeServer) -> N
 # -- HTTP --------------------------------------------------------------------------------------------------
 
 
-async def test_ping_tells_the_api_version_and_a_newer_client_is_refused(demo: FakeServer, client: Client) -> None:
+async def test_ping_reports_the_api_version_and_newer_clients_are_rejected(demo: FakeServer, client: Client) -> None:
     status, headers, body = await client.raw("GET", "/_ping")
     assert (status, headers["api-version"], body) == (200, "1.51", b"OK")
     status, _, body = await client.raw("GET", "/v1.99/info")
@@ -191,7 +191,7 @@ async def test_the_highest_api_version_can_be_chosen() -> None:
         assert headers["api-version"] == "1.41"
 
 
-async def test_one_connection_takes_many_requests(client: Client) -> None:
+async def test_connection_is_kept_alive(client: Client) -> None:
     reader, writer = await client.open("GET", "/_ping")
     for _ in range(3):
         _, headers = await client.head(reader)
@@ -201,7 +201,7 @@ async def test_one_connection_takes_many_requests(client: Client) -> None:
 
 
 @pytest.mark.parametrize(
-    ("target", "status", "words"),
+    ("target", "status", "message"),
     [
         ("/containers/nosuch/json", 404, "No such container: nosuch"),
         ("/tasks?filters=" + quote('{"service":["nosuch"]}'), 404, "service nosuch not found"),
@@ -212,15 +212,15 @@ async def test_one_connection_takes_many_requests(client: Client) -> None:
         ("/nowhere", 404, "page not found"),
     ],
 )
-async def test_errors_have_the_engines_words(client: Client, target: str, status: int, words: str) -> None:
+async def test_errors_match_the_engines_messages(client: Client, target: str, status: int, message: str) -> None:
     got, _, body = await client.raw("GET", target)
-    assert (got, json.loads(body)["message"]) == (status, words)
+    assert (got, json.loads(body)["message"]) == (status, message)
 
 
 async def test_filters_narrow_listings(client: Client) -> None:
     async def listed(path: str, **filters: list[str]) -> list[Any]:
-        found: list[Any] = await client.get(f"{path}?all=1&filters={quote(json.dumps(filters))}")
-        return found
+        items: list[Any] = await client.get(f"{path}?all=1&filters={quote(json.dumps(filters))}")
+        return items
 
     assert [s["Spec"]["Name"] for s in await listed("/services", name=["mysql"])] == ["mysql"]
     assert len(await listed("/services", label=["com.docker.stack.namespace=shop"])) == 5
@@ -228,12 +228,12 @@ async def test_filters_narrow_listings(client: Client) -> None:
     assert {t["DesiredState"] for t in await listed("/tasks", **{"desired-state": ["ready"]})} == {"ready"}
     assert {c["State"] for c in await listed("/containers/json", status=["exited"])} == {"exited"}
     assert [n["Name"] for n in await listed("/networks", driver=["macvlan"])] == ["vlan120"]
-    # containers attached by hand have tasks too, but only for those who ask
+    # standalone containers on an overlay have tasks too, listed only with this filter
     assert len(await listed("/tasks", runtime=["attachment"])) == 7
     assert all(t["ServiceID"] for t in await listed("/tasks"))
 
 
-async def test_a_network_tells_endpoints_peers_and_services(demo: FakeServer, client: Client) -> None:
+async def test_verbose_network_has_endpoints_peers_and_services(demo: FakeServer, client: Client) -> None:
     _, _, body = await client.raw("GET", "/networks/myoverlaynetwork?verbose=true")
     network = decode.network(body, "me")
     assert {e.name.split(".")[0] for e in network.endpoints} == {"webapp1", "lb-myoverlaynetwork"}
@@ -244,12 +244,12 @@ async def test_a_network_tells_endpoints_peers_and_services(demo: FakeServer, cl
 # -- events ------------------------------------------------------------------------------------------------
 
 
-async def test_events_come_as_they_happen_and_are_replayed_since(demo: FakeServer, client: Client) -> None:
-    box = next(iter(demo.api.host.containers.values()))
+async def test_events_are_streamed_and_replayed_with_since(demo: FakeServer, client: Client) -> None:
+    container = next(iter(demo.api.host.containers.values()))
     async with client.events("?filters=" + quote('{"type":["container"]}')) as take:
-        demo.world.emit_container(demo.api.host, box, "start")
+        demo.world.emit_container(demo.api.host, container, "start")
         first = await take()
-        demo.world.emit_container(demo.api.host, box, "die", exitCode="1")
+        demo.world.emit_container(demo.api.host, container, "die", exitCode="1")
         second = await take()
     assert [first["Action"], second["Action"]] == ["start", "die"]
     assert second["timeNano"] > first["timeNano"]
@@ -259,23 +259,23 @@ async def test_events_come_as_they_happen_and_are_replayed_since(demo: FakeServe
 
 
 async def test_a_restart_drops_streams_and_keeps_events_for_replay(demo: FakeServer, client: Client) -> None:
-    box = next(iter(demo.api.host.containers.values()))
+    container = next(iter(demo.api.host.containers.values()))
     reader, writer = await client.open("GET", "/events")
     await client.head(reader)
     await demo.restart()
     with contextlib.suppress(ConnectionError):
-        assert await asyncio.wait_for(reader.read(), LIMIT) == b""
+        assert await asyncio.wait_for(reader.read(), TIMEOUT) == b""
     writer.close()
     before = demo.world.now() - 1
-    demo.world.emit_container(demo.api.host, box, "start")
+    demo.world.emit_container(demo.api.host, container, "start")
     async with client.events(f"?since={before}") as take:
         events = [await take()]
         while events[-1]["Action"] != "start":
             events.append(await take())
-    assert events[-1]["Actor"]["ID"] == box["Id"]
+    assert events[-1]["Actor"]["ID"] == container["Id"]
 
 
-async def test_while_it_is_down_connecting_is_refused(demo: FakeServer) -> None:
+async def test_connections_are_refused_while_down(demo: FakeServer) -> None:
     await demo.hang_up()
     with pytest.raises(OSError, match=r"No such file|refused"):
         await asyncio.open_unix_connection(demo.socket_path)
@@ -289,10 +289,10 @@ async def test_events_end_at_until(demo: FakeServer, client: Client) -> None:
     assert body.endswith(b"0\r\n\r\n")
 
 
-async def test_the_replay_ring_holds_256(demo: FakeServer) -> None:
-    box = next(iter(demo.api.host.containers.values()))
+async def test_replay_buffer_holds_256_events(demo: FakeServer) -> None:
+    container = next(iter(demo.api.host.containers.values()))
     for _ in range(300):
-        demo.world.emit_container(demo.api.host, box, "start")
+        demo.world.emit_container(demo.api.host, container, "start")
     assert len(demo.api.host.bus.buffer) == 256
 
 
@@ -301,16 +301,16 @@ async def test_the_replay_ring_holds_256(demo: FakeServer) -> None:
 
 def frames(data: bytes) -> list[tuple[int, bytes]]:
     """Multiplexed frames as (stream, text)."""
-    found = []
+    parsed = []
     while data:
         stream, size = struct.unpack(">BxxxL", data[:8])
-        found.append((stream, data[8 : 8 + size]))
+        parsed.append((stream, data[8 : 8 + size]))
         data = data[8 + size :]
-    return found
+    return parsed
 
 
 def unchunked(data: bytes) -> bytes:
-    """The body of a chunked answer."""
+    """Returns the body of a chunked response."""
     out = b""
     while data:
         size, _, rest = data.partition(b"\r\n")
@@ -319,47 +319,49 @@ def unchunked(data: bytes) -> bytes:
     return out
 
 
-def _box(server: FakeServer, name: str) -> str:
+def _container_id(server: FakeServer, name: str) -> str:
     return next(k for k, c in server.api.host.containers.items() if c["Name"].startswith(f"/{name}"))
 
 
 async def test_logs_are_framed_with_timestamps_and_only_the_tail(demo: FakeServer, client: Client) -> None:
-    key = _box(demo, "webapp1")
+    key = _container_id(demo, "webapp1")
     target = f"/containers/{key}/logs?stdout=1&stderr=1&timestamps=1&tail=5"
-    found = frames(unchunked((await client.raw("GET", target))[2]))
-    assert len(found) == 5
-    assert all(text.startswith(b"2026-11-24T14:3") and text.endswith(b"\n") for _, text in found)
-    assert found == frames(unchunked((await client.raw("GET", target))[2]))
+    lines = frames(unchunked((await client.raw("GET", target))[2]))
+    assert len(lines) == 5
+    assert all(text.startswith(b"2026-11-24T14:3") and text.endswith(b"\n") for _, text in lines)
+    assert lines == frames(unchunked((await client.raw("GET", target))[2]))
 
 
 async def test_service_logs_name_the_task_in_their_details(demo: FakeServer, client: Client) -> None:
     target = "/services/webapp1/logs?stdout=1&stderr=1&details=1&tail=3"
-    *found, (stream, said) = frames(unchunked((await client.raw("GET", target))[2]))
-    assert (stream, said[:20]) == (3, b"Error grabbing logs:")  # a node is down
-    tasks = {text.split(b" ")[0].rpartition(b"task.id=")[2].decode() for _, text in found}
+    *lines, (stream, error) = frames(unchunked((await client.raw("GET", target))[2]))
+    assert (stream, error[:20]) == (3, b"Error grabbing logs:")  # a node is down
+    tasks = {text.split(b" ")[0].rpartition(b"task.id=")[2].decode() for _, text in lines}
     assert len(tasks) == 3
     assert tasks <= set(demo.world.tasks)
 
 
 async def test_logs_of_neither_stream_are_refused(demo: FakeServer, client: Client) -> None:
-    status, _, body = await client.raw("GET", f"/containers/{_box(demo, 'webapp1')}/logs")
+    status, _, body = await client.raw("GET", f"/containers/{_container_id(demo, 'webapp1')}/logs")
     assert status == 400
     assert b"you must choose at least one stream" in body
 
 
-async def test_followed_logs_flood_on_order(demo: FakeServer, client: Client) -> None:
+async def test_followed_logs_can_be_flooded(demo: FakeServer, client: Client) -> None:
     demo.api.flood.rate = 20_000
-    reader, writer = await client.open("GET", f"/containers/{_box(demo, 'webapp1')}/logs?stdout=1&follow=1&tail=0")
+    reader, writer = await client.open(
+        "GET", f"/containers/{_container_id(demo, 'webapp1')}/logs?stdout=1&follow=1&tail=0"
+    )
     await client.head(reader)
     size = 0
-    async with asyncio.timeout(LIMIT):
+    async with asyncio.timeout(TIMEOUT):
         while size < 200_000:
             size += len(await reader.read(1 << 16))
     writer.close()
 
 
 async def test_stats_and_processes(demo: FakeServer, client: Client) -> None:
-    key = _box(demo, "webapp1")
+    key = _container_id(demo, "webapp1")
     sample = await client.get(f"/containers/{key}/stats?stream=0")
     assert sample["memory_stats"]["limit"] == 256 << 20
     top = await client.get(f"/containers/{key}/top")
@@ -371,41 +373,41 @@ async def test_stats_and_processes(demo: FakeServer, client: Client) -> None:
 
 async def start_exec(client: Client, key: str, *command: str, tty: bool = True) -> Any:
     """Creates and starts an exec; returns its id, reader, writer and the first segment."""
-    status, made = await client.post(
+    status, created = await client.post(
         f"/containers/{key}/exec", {"Cmd": list(command), "Tty": tty, "AttachStdin": True, "AttachStdout": True}
     )
     assert status == 201
     reader, writer = await client.open(
-        "POST", f"/exec/{made['Id']}/start", {"Tty": tty}, Connection="Upgrade", Upgrade="tcp"
+        "POST", f"/exec/{created['Id']}/start", {"Tty": tty}, Connection="Upgrade", Upgrade="tcp"
     )
-    return made["Id"], reader, writer
+    return created["Id"], reader, writer
 
 
 async def test_a_shell_prompts_echoes_and_ends_with_its_code(demo: FakeServer, client: Client) -> None:
-    key, reader, writer = await start_exec(client, _box(demo, "webapp1"), "bash")
+    key, reader, writer = await start_exec(client, _container_id(demo, "webapp1"), "bash")
     # headers and the first output come in one piece: a client that reads only the headers loses the prompt
-    first = await asyncio.wait_for(reader.read(65536), LIMIT)
+    first = await asyncio.wait_for(reader.read(65536), TIMEOUT)
     assert first.startswith(b"HTTP/1.1 101 UPGRADED\r\n")
     assert first.endswith(b":/var/www/html# ")
     writer.write(b"echo one  two\r")
     got = b""
-    async with asyncio.timeout(LIMIT):
+    async with asyncio.timeout(TIMEOUT):
         while b"one two\r\n" not in got:
             got += await reader.read(65536)
     assert got.startswith(b"echo one  two\r\n")
     status, _ = await client.post(f"/exec/{key}/resize?w=100&h=30")
     assert status == 200
     writer.write(b"stty size; exit 3\r")
-    rest = await asyncio.wait_for(reader.read(), LIMIT)
+    rest = await asyncio.wait_for(reader.read(), TIMEOUT)
     assert b"30 100\r\n" in rest
     await until(lambda: demo.api.host.execs[key].exit_code is not None)
     assert (await client.get(f"/exec/{key}/json"))["ExitCode"] == 3
     writer.close()
 
 
-async def test_an_image_without_a_shell_says_so_as_the_runtime_does(demo: FakeServer, client: Client) -> None:
-    key, reader, writer = await start_exec(client, _box(demo, "edge_whoami"), "bash")
-    text = await asyncio.wait_for(reader.read(), LIMIT)
+async def test_missing_shell_gives_the_runtime_error(demo: FakeServer, client: Client) -> None:
+    key, reader, writer = await start_exec(client, _container_id(demo, "edge_whoami"), "bash")
+    text = await asyncio.wait_for(reader.read(), TIMEOUT)
     assert text.endswith(
         b"OCI runtime exec failed: exec failed: unable to start container process: "
         b'exec: "bash": executable file not found in $PATH: unknown\r\n'
@@ -417,27 +419,27 @@ async def test_an_image_without_a_shell_says_so_as_the_runtime_does(demo: FakeSe
 
 async def test_without_a_terminal_output_is_framed(demo: FakeServer, client: Client) -> None:
     _, reader, writer = await start_exec(
-        client, _box(demo, "webapp1"), "sh", "-c", "echo $HOSTNAME; cat /etc/hostname", tty=False
+        client, _container_id(demo, "webapp1"), "sh", "-c", "echo $HOSTNAME; cat /etc/hostname", tty=False
     )
     await client.head(reader)
-    text = b"".join(part for _, part in frames(await asyncio.wait_for(reader.read(), LIMIT)))
+    text = b"".join(part for _, part in frames(await asyncio.wait_for(reader.read(), TIMEOUT)))
     first, second = text.split()
     assert first == second
     writer.close()
 
 
 async def test_exec_in_a_stopped_container_is_refused(demo: FakeServer, client: Client) -> None:
-    status, body = await client.post(f"/containers/{_box(demo, 'old-migrate')}/exec", {"Cmd": ["sh"]})
+    status, body = await client.post(f"/containers/{_container_id(demo, 'old-migrate')}/exec", {"Cmd": ["sh"]})
     assert status == 409
     assert body["message"].endswith("is not running")
 
 
 async def test_a_killed_container_ends_its_execs(demo: FakeServer, client: Client) -> None:
-    key, reader, writer = await start_exec(client, _box(demo, "toolbox"), "sh")
-    await asyncio.wait_for(reader.read(1), LIMIT)
+    key, reader, writer = await start_exec(client, _container_id(demo, "toolbox"), "sh")
+    await asyncio.wait_for(reader.read(1), TIMEOUT)
     status, _ = await client.post("/containers/toolbox/kill")
     assert status == 204
-    await asyncio.wait_for(reader.read(), LIMIT)
+    await asyncio.wait_for(reader.read(), TIMEOUT)
     assert demo.api.host.execs[key].exit_code == 137
     writer.close()
 
@@ -459,10 +461,10 @@ async def test_scaling_starts_tasks_and_containers(demo: FakeServer, client: Cli
     )
     assert status == 200
     demo.world.schedule.advance(10.0)
-    [told] = decode.services(
+    [scaled] = decode.services(
         (await client.raw("GET", "/services?status=1&filters=" + quote('{"name":["webapp1"]}')))[2]
     )
-    assert (told.running, told.desired) == (5, 5)
+    assert (scaled.running, scaled.desired) == (5, 5)
 
 
 async def test_a_container_is_stopped_started_and_removed(demo: FakeServer, client: Client) -> None:
@@ -476,24 +478,24 @@ async def test_a_container_is_stopped_started_and_removed(demo: FakeServer, clie
     assert (await client.raw("GET", "/containers/toolbox/json"))[0] == 404
 
 
-async def test_networks_are_made_joined_left_and_removed(client: Client) -> None:
-    status, made = await client.post("/networks/create", {"Name": "n1", "Driver": "overlay", "Attachable": True})
+async def test_network_create_connect_disconnect_and_remove(client: Client) -> None:
+    status, created = await client.post("/networks/create", {"Name": "n1", "Driver": "overlay", "Attachable": True})
     assert status == 201
     assert (await client.post("/networks/n1/connect", {"Container": "toolbox"}))[0] == 200
-    box = await client.get("/containers/toolbox/json")
-    assert box["NetworkSettings"]["Networks"]["n1"]["NetworkID"] == made["Id"]
+    container = await client.get("/containers/toolbox/json")
+    assert container["NetworkSettings"]["Networks"]["n1"]["NetworkID"] == created["Id"]
     assert (await client.raw("DELETE", "/networks/n1"))[0] == 403
     assert (await client.post("/networks/n1/disconnect", {"Container": "toolbox"}))[0] == 200
     assert (await client.raw("DELETE", "/networks/n1"))[0] == 204
 
 
-async def test_a_network_that_is_not_attachable_says_so(client: Client) -> None:
+async def test_connecting_to_a_non_attachable_network_fails(client: Client) -> None:
     status, body = await client.post("/networks/shop_backend/connect", {"Container": "toolbox"})
     assert status == 403
     assert body["message"].startswith("Could not attach to network shop_backend: rpc error: code = PermissionDenied")
 
 
-async def test_a_swarm_begins_and_ends_on_a_plain_engine() -> None:
+async def test_swarm_init_and_leave() -> None:
     async with FakeServer("plain") as server:
         client = Client(server.socket_path)
         assert (await client.raw("GET", "/nodes"))[0] == 503
@@ -549,13 +551,13 @@ async def test_synthetic_events_come_at_a_rate_and_carry_the_state() -> None:
         assert len(await client.get("/containers/json?all=1")) == 40
         assert len(await client.get("/services")) == 4
         kinds: set[tuple[str, str]] = set()
-        async with client.events() as take, asyncio.timeout(LIMIT):
+        async with client.events() as take, asyncio.timeout(TIMEOUT):
             while len(kinds) < 4:
                 event = await take()
                 kinds.add((event["Type"], event["Action"].partition(":")[0]))
 
 
-async def test_it_runs_as_a_process_and_is_steered_from_outside(tmp_path: Path) -> None:
+async def test_runs_as_a_process_with_control_endpoints(tmp_path: Path) -> None:
     # GIVEN the simulation as a process, which prints its socket once it listens
     path = str(tmp_path / "engine.sock")
     process = await asyncio.create_subprocess_exec(
@@ -565,22 +567,22 @@ async def test_it_runs_as_a_process_and_is_steered_from_outside(tmp_path: Path) 
     )
     try:
         assert process.stdout is not None
-        assert (await asyncio.wait_for(process.stdout.readline(), LIMIT)).decode().strip() == path
+        assert (await asyncio.wait_for(process.stdout.readline(), TIMEOUT)).decode().strip() == path
         client = Client(path)
-        # WHEN it is asked, told to count anew, and a container is flipped
+        # WHEN it is queried, its counters are reset, and a container is flipped
         rows = await client.get("/containers/json?all=1")
         await client.post("/_fake/reset")
-        status, told = await client.post(f"/_fake/flip?container={rows[0]['Id']}")
+        status, flipped = await client.post(f"/_fake/flip?container={rows[0]['Id']}")
         rows = await client.get("/containers/json?all=1")
         # THEN the container has changed, and only requests since then are counted
-        assert (status, told["State"], rows[0]["State"]) == (200, "exited", "exited")
+        assert (status, flipped["State"], rows[0]["State"]) == (200, "exited", "exited")
         assert (await client.get("/_fake/counters"))["requests"] == {"/containers/json": 1}
     finally:
         process.terminate()
-        assert await asyncio.wait_for(process.wait(), LIMIT) == 0
+        assert await asyncio.wait_for(process.wait(), TIMEOUT) == 0
 
 
-def test_a_server_in_a_thread_is_reached_and_changed_from_outside() -> None:
+def test_threaded_server_is_usable_from_another_thread() -> None:
     # GIVEN a server in a thread
     with ThreadedFakeServer("quiet") as server:
         # WHEN its world is changed through it

@@ -12,8 +12,8 @@ from backends.fake.shell.files import Files
 from backends.fake.shell.shell import Shell
 
 
-class Typed:
-    """A terminal whose input is known beforehand."""
+class ScriptedTerminal:
+    """A terminal with scripted input."""
 
     def __init__(self, *keys: bytes) -> None:
         self._keys = list(keys)
@@ -29,14 +29,14 @@ class Typed:
         return self._keys.pop(0) if self._keys else b""
 
 
-def shell(terminal: Typed, name: str = "sh", *, tty: bool = False, box: str = "webapp1") -> Shell:
+def shell(terminal: ScriptedTerminal, name: str = "sh", *, tty: bool = False, name_prefix: str = "webapp1") -> Shell:
     scene = open_scene("quiet", clock=FixedClock())
     host = scene.world.hosts["manager-1"]
-    found = next(c for c in host.containers.values() if c["Name"].startswith(f"/{box}"))
-    files = Files(found, profile_of(found["Config"]["Image"]), {})
+    container = next(c for c in host.containers.values() if c["Name"].startswith(f"/{name_prefix}"))
+    files = Files(container, profile_of(container["Config"]["Image"]), {})
     names = {"mysql": "10.0.9.3"}
     session = ShellState(
-        found,
+        container,
         files,
         name=name,
         tty=tty,
@@ -49,7 +49,7 @@ def shell(terminal: Typed, name: str = "sh", *, tty: bool = False, box: str = "w
 
 async def run(script: str) -> tuple[int, str]:
     """Returns a script's output without a terminal, and its exit code."""
-    terminal = Typed()
+    terminal = ScriptedTerminal()
     code = await shell(terminal).script(script)
     return code, terminal.out.decode()
 
@@ -84,35 +84,35 @@ async def test_scripts(script: str, out: str) -> None:
 
 
 async def test_keys_are_echoed_and_edited() -> None:
-    # GIVEN someone who types with mistakes: backspace, a word taken back, a line given up
-    terminal = Typed(b"ecko\x7f\x7fho ", b"wrong\x17right\r", b"rubbish\x03", b"exit 4\r")
+    # GIVEN input with backspace, ctrl-w and ctrl-c
+    terminal = ScriptedTerminal(b"ecko\x7f\x7fho ", b"wrong\x17right\r", b"rubbish\x03", b"exit 4\r")
     # WHEN the shell reads it
     code = await shell(terminal, "bash", tty=True).interact()
-    # THEN what was meant was run
+    # THEN the edited line was run
     text = terminal.out.decode()
     assert "\r\nright\r\n" in text
     assert "^C\r\n" in text
     assert code == 4
 
 
-async def test_the_arrow_brings_back_the_last_line() -> None:
-    terminal = Typed(b"echo again\r", b"\x1b[A\r", b"\x04")
+async def test_up_arrow_recalls_the_last_line() -> None:
+    terminal = ScriptedTerminal(b"echo again\r", b"\x1b[A\r", b"\x04")
     await shell(terminal, "bash", tty=True).interact()
     assert terminal.out.decode().count("\r\nagain\r\n") == 2
 
 
-async def test_wide_characters_are_taken_back_whole() -> None:
-    terminal = Typed("echo ü".encode() + b"\x7fx\r", b"\x04")
+async def test_backspace_deletes_a_whole_multibyte_character() -> None:
+    terminal = ScriptedTerminal("echo ü".encode() + b"\x7fx\r", b"\x04")
     await shell(terminal, "sh", tty=True).interact()
     assert "\r\nx\r\n" in terminal.out.decode()
 
 
-async def test_the_end_of_input_ends_it() -> None:
-    assert await shell(Typed(b"false\n")).interact() == 1
+async def test_eof_exits_the_shell() -> None:
+    assert await shell(ScriptedTerminal(b"false\n")).interact() == 1
 
 
 async def test_sleep_is_interrupted() -> None:
-    terminal = Typed(b"\x03")
+    terminal = ScriptedTerminal(b"\x03")
     sh = shell(terminal, tty=True)
     await sh.script("sleep 3600")
     assert sh.code == 130

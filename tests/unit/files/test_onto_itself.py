@@ -28,7 +28,7 @@ async def test_a_write_in_place_does_not_destroy_its_source(
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     folder = tmp_path / "etc"
     folder.mkdir()
-    names = ("hostname", "hosts") if by_dd else ("passwd",)  # the first two are mounted by themselves
+    names = ("hostname", "hosts") if by_dd else ("passwd",)  # the first two are single-file mounts
     for name in names:
         (folder / name).write_text(f"precious {name}")
     run, write = ContainerFiles.run, SdkEngine.write_files
@@ -54,15 +54,15 @@ async def test_a_write_in_place_does_not_destroy_its_source(
     monkeypatch.setattr(_Upload, "_commit", commit)
     async with connected() as connection:
         cluster = connection.cluster
-        box = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
+        container = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
         # WHEN the folder is copied THEN the targets have what the sources had, and no temporary file is left
-        await copy_in(cluster, box, f"{folder}/.", "/etc", CopyProgress(), AsyncMock())
+        await copy_in(cluster, container, f"{folder}/.", "/etc", CopyProgress(), AsyncMock())
         for name in names:
-            assert (await read_content(cluster, box, f"/etc/{name}")).data.decode() == f"precious {name}"
+            assert (await read_content(cluster, container, f"/etc/{name}")).data.decode() == f"precious {name}"
     assert list(tmp_path.iterdir()) == [folder]
 
 
-def test_a_folder_copied_out_into_itself_lacks_the_staging_folder(tmp_path: Path) -> None:
+def test_copy_into_itself_excludes_staging_directory(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("precious")
 
     class LateArchive(io.BytesIO):

@@ -1,4 +1,4 @@
-"""What a copy says about the owner and mode of replaced files."""
+"""The message about changed owners and modes of replaced files."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from backends.files.folder import Entry
 from backends.files.permissions import describe_changes
 
 
-def test_equal_changes_share_a_sentence_and_further_ones_are_counted() -> None:
+def test_equal_changes_are_grouped_and_the_rest_counted() -> None:
     new = tarfile.TarInfo()
     old = {"/same": Entry("", 0o100644), "/a": Entry("", 0o600), "/b": Entry("", 0o600), "/unread": None}
     old |= {f"/{uid}": Entry("", 0o644, uid=uid) for uid in (1, 2, 3)}
     assert describe_changes([(path, entry, new) for path, entry in old.items()], True) == (
         "/a and /b now have mode 0644 (was 0600). "
         "/unread now has owner 0:0 and mode 0644 (the old ones could not be read). "
-        "/1 now has owner 0:0 (was 1:0). 2 more files now have another owner or mode."
+        "/1 now has owner 0:0 (was 1:0). 2 more files now have a different owner or mode."
     )

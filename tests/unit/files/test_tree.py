@@ -1,4 +1,4 @@
-"""Tar streams from containers, also from those that mean harm, and what is packed for them."""
+"""Packing and unpacking of tar streams, including malicious ones."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def archive(*members: tuple[str, bytes, str]) -> io.BytesIO:
 FILE, FOLDER, LINK, HARD = tarfile.REGTYPE, tarfile.DIRTYPE, tarfile.SYMTYPE, tarfile.LNKTYPE
 
 
-def test_a_folder_goes_there_and_back(tmp_path: Path) -> None:
+def test_directory_round_trip(tmp_path: Path) -> None:
     source = tmp_path / "site"
     (source / "sub").mkdir(parents=True)
     (source / "sub" / "a b\nc").write_text("text")
@@ -95,12 +95,12 @@ def test_nothing_is_written_or_read_outside(tmp_path: Path, members: list[tuple[
     (tmp_path / "secret").write_text("secret")
     (tmp_path / "in").mkdir()
     (tmp_path / "out").mkdir()
-    told = [
+    expanded = [
         (name.format(out=tmp_path / "out"), kind, text.format(out=tmp_path / "out")) for name, kind, text in members
     ]
     # WHEN it is copied out
     progress = CopyProgress()
-    unpack(archive(("d", FOLDER, ""), *told), tmp_path / "in" / "d", progress)
+    unpack(archive(("d", FOLDER, ""), *expanded), tmp_path / "in" / "d", progress)
     # THEN nothing is beside the copy, nor in it from elsewhere
     assert sorted(path.name for path in tmp_path.iterdir()) == ["in", "out", "secret"]
     assert [path.name for path in (tmp_path / "in").iterdir()] == ["d"]
@@ -120,14 +120,14 @@ def state(folder: Path) -> dict[str, object]:
 
 @pytest.mark.parametrize("merge", [False, True])
 def test_no_random_archive_changes_anything_outside(tmp_path: Path, merge: bool) -> None:
-    chance, outside = random.Random(7), tmp_path / "outside"
+    rng, outside = random.Random(7), tmp_path / "outside"
     (outside / "a").mkdir(parents=True)
     (outside / "b").write_text("secret")
     before, accepted = state(outside), 0
 
     def name() -> str:
-        words = chance.choices(["a", "b", "c", "..", ".", ""], [5, 5, 3, 1, 1, 1], k=chance.randrange(4))
-        return "/".join((chance.choice(["d", "d", "d", ".", "", "..", str(outside)]), *words))
+        parts = rng.choices(["a", "b", "c", "..", ".", ""], [5, 5, 3, 1, 1, 1], k=rng.randrange(4))
+        return "/".join((rng.choice(["d", "d", "d", ".", "", "..", str(outside)]), *parts))
 
     for number in range(300):
         target = tmp_path / str(number) / "d"
@@ -135,8 +135,8 @@ def test_no_random_archive_changes_anything_outside(tmp_path: Path, merge: bool)
         if merge:
             (target / "c").symlink_to(outside)
         members = [
-            (name(), kind, chance.choice([name(), str(outside), str(outside / "b"), "../../outside"]))
-            for kind in chance.choices([FILE, FOLDER, LINK, LINK, HARD], k=chance.randrange(1, 6))
+            (name(), kind, rng.choice([name(), str(outside), str(outside / "b"), "../../outside"]))
+            for kind in rng.choices([FILE, FOLDER, LINK, LINK, HARD], k=rng.randrange(1, 6))
         ]
         try:
             unpack(archive(*members), target, CopyProgress(), merge=merge)
@@ -149,12 +149,12 @@ def test_no_random_archive_changes_anything_outside(tmp_path: Path, merge: bool)
 
 
 @pytest.mark.parametrize("obstacle", ["link", "pipe", "folder"])
-def test_a_merge_replaces_files_only_and_else_changes_nothing(tmp_path: Path, obstacle: str) -> None:
+def test_merge_replaces_only_files_or_changes_nothing(tmp_path: Path, obstacle: str) -> None:
     (tmp_path / "a").write_text("old")
     {"link": lambda path: path.symlink_to("a"), "pipe": os.mkfifo, "folder": os.mkdir}[obstacle](tmp_path / "z")
     before = state(tmp_path)
     members = [("d", FOLDER, ""), ("d/a", FILE, "new"), ("d/z", FILE, "new")]
-    with pytest.raises(Conflict, match="z is there already"):
+    with pytest.raises(Conflict, match="z already exists"):
         unpack(archive(*members), tmp_path, CopyProgress(), merge=True)
     assert state(tmp_path) == before
     unpack(archive(*members[:2]), tmp_path, CopyProgress(), merge=True)
@@ -162,11 +162,11 @@ def test_a_merge_replaces_files_only_and_else_changes_nothing(tmp_path: Path, ob
     assert state(tmp_path).keys() == before.keys()
 
 
-def test_a_target_that_is_a_link_is_followed_but_not_to_a_device_or_stream(tmp_path: Path) -> None:
+def test_target_link_is_followed_except_to_device_or_stream(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to("real")
     assert destination_for("x", str(tmp_path / "link"), is_folder=False) == tmp_path / "real"
     os.mkfifo(tmp_path / "real")
-    with pytest.raises(Conflict, match="a device, pipe or socket, which is not replaced"):
+    with pytest.raises(Conflict, match="a device, pipe or socket cannot be replaced"):
         destination_for("x", str(tmp_path / "link"), is_folder=False)
     with (tmp_path / "log").open("w") as log, pytest.raises(Conflict, match="is a stream"):
         destination_for("x", f"/dev/fd/{log.fileno()}", is_folder=False)
@@ -185,14 +185,14 @@ def test_the_old_file_survives_a_full_disk(tmp_path: Path, monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("tail", [b"", b'{"message":"broken"}', b"x" * 512])
-def test_an_archive_that_ends_between_two_files_is_no_copy(tmp_path: Path, tail: bytes) -> None:
+def test_archive_truncated_between_files_fails(tmp_path: Path, tail: bytes) -> None:
     body = archive(("d", FOLDER, ""), ("d/a", FILE, "x"), ("d/b", FILE, "x")).getvalue()
     with pytest.raises(tarfile.ReadError):
         unpack(io.BytesIO(body[: 3 * 512] + tail), tmp_path / "d", CopyProgress())
     assert not list(tmp_path.iterdir())
 
 
-def test_no_half_copy_stays(tmp_path: Path) -> None:
+def test_no_partial_copy_remains(tmp_path: Path) -> None:
     body = archive(("big", FILE, "x" * 100_000)).getvalue()
     with pytest.raises((tarfile.ReadError, OSError)):
         unpack(io.BytesIO(body[:50_000]), tmp_path / "big", CopyProgress())
@@ -201,14 +201,14 @@ def test_no_half_copy_stays(tmp_path: Path) -> None:
 
 def test_folders_are_not_merged(tmp_path: Path) -> None:
     (tmp_path / "etc").mkdir()
-    with pytest.raises(Conflict, match="is there already"):
+    with pytest.raises(Conflict, match="already exists"):
         destination_for("etc", str(tmp_path), is_folder=True)
     assert destination_for("etc", str(tmp_path / "other"), is_folder=True) == tmp_path / "other"
-    with pytest.raises(BackendError, match="There is no folder"):
+    with pytest.raises(BackendError, match="There is no directory"):
         destination_for("etc", str(tmp_path / "no" / "other"), is_folder=False)
 
 
-def test_a_folder_is_read_from_what_stat_prints() -> None:
+def test_listing_is_parsed_from_stat_output() -> None:
     text = (
         "81a4 10 0 root 0 1700000000 /etc/./group\n"
         "41ed 4096 33 www-data 33 1700000001 /etc/./a b\n"
@@ -222,13 +222,13 @@ def test_a_folder_is_read_from_what_stat_prints() -> None:
 
 
 @pytest.mark.parametrize(("path", "top"), [("/etc", "etc"), ("/", "")])
-def test_a_folder_is_read_from_tar_headers(path: str, top: str) -> None:
+def test_listing_is_parsed_from_tar_headers(path: str, top: str) -> None:
     body = archive(
         (f"{top}/", FOLDER, ""), (f"{top}/sub", FOLDER, ""), (f"{top}/sub/x", FILE, "x"), (f"{top}/link", LINK, "x")
     )
-    found = read_headers(body, path)
-    assert [(one.name, one.is_folder, one.is_link) for one in found.entries] == [
+    listing = read_headers(body, path)
+    assert [(entry.name, entry.is_folder, entry.is_link) for entry in listing.entries] == [
         ("sub", True, False),
         ("link", False, True),
     ]
-    assert not found.partial
+    assert not listing.partial

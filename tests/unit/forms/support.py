@@ -1,4 +1,4 @@
-"""A form on the world of ``change_world``, without any screen."""
+"""Helpers to drive a form on the ``world()`` snapshot, without a screen."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ def no_file(path: str) -> bytes:
 
 
 def make(form_id: str | FormSpec, snapshot: Snapshot | None = None, api_version: str = "1.51", **known: Any) -> Form:
-    """A new form; ``known`` are further parts of ``Known``."""
+    """Returns a new form; ``known`` are further fields of ``CompletionContext``."""
     spec = form(form_id) if isinstance(form_id, str) else form_id
-    found = world() if snapshot is None else snapshot
-    around = CommandEnvironment(environ={}, read_file=no_file, folder="/", api_version=api_version)
-    return Form(spec, RenderContext(found, NOW), CompletionContext(found, {}, api_version=api_version, **known), around)
+    state = world() if snapshot is None else snapshot
+    env = CommandEnvironment(environ={}, read_file=no_file, folder="/", api_version=api_version)
+    return Form(spec, RenderContext(state, NOW), CompletionContext(state, {}, api_version=api_version, **known), env)
 
 
 def type_in(form: Form, text: str) -> None:
@@ -40,11 +40,11 @@ def keys(form: Form, *names: str) -> None:
         press(form, name, None)
 
 
-def sentences(form: Form, name: str) -> list[str]:
-    """The findings at a field."""
+def messages(form: Form, name: str) -> list[str]:
+    """Returns the messages of the findings on a field."""
     return [finding.message for finding in form.findings if finding.flag == name]
 
 
 def suggested(form: Form) -> list[str]:
     """The open suggestions."""
-    return [one.text for one in form.suggestions.items] if form.suggestions is not None else []
+    return [item.text for item in form.suggestions.items] if form.suggestions is not None else []

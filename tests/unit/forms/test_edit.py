@@ -10,7 +10,7 @@ import pytest
 from backends.change.line import parse_line
 from backends.change.plan_summary import Effect
 from backends.change.service.requests import ServiceUpdate
-from tests.unit.forms.support import keys, make, sentences, type_in
+from tests.unit.forms.support import keys, make, messages, type_in
 from tui.forms.draw import field_rows
 from tui.forms.merging import MergeRow, Side, merge_rows, merged
 from tui.forms.model import Form
@@ -45,13 +45,13 @@ STORED: dict[str, Any] = {
 def opened(spec: dict[str, Any] | None = None) -> Form:
     """The form of a service as it was read."""
     form = make(SPEC)
-    found = StoredService("s-web", "web", 31, copy.deepcopy(spec or STORED), {"n-app": "app"})
-    form.load(Gathered(original=original_of(found)))
+    stored = StoredService("s-web", "web", 31, copy.deepcopy(spec or STORED), {"n-app": "app"})
+    form.load(Gathered(original=original_of(stored)))
     return form
 
 
-def test_a_form_that_was_only_looked_at_changes_nothing() -> None:
-    # GIVEN a service in its form WHEN every field is gone through
+def test_visiting_all_fields_changes_nothing() -> None:
+    # GIVEN a service in its form WHEN every field is visited
     form = opened()
     for _ in range(len(form.groups)):
         for _ in range(len(form.group.fields) + 1):
@@ -63,7 +63,7 @@ def test_a_form_that_was_only_looked_at_changes_nothing() -> None:
     assert changed(form.view) == ()
 
 
-def test_only_what_differs_is_sent() -> None:
+def test_only_changed_values_are_sent() -> None:
     # GIVEN a service in its form
     form = opened()
     # WHEN a port, a variable and the memory limit are changed
@@ -73,11 +73,11 @@ def test_only_what_differs_is_sent() -> None:
     keys(form, "ctrl+u")
     type_in(form, "384m")
     form.set("env", ("B=2", "A=9", "PASSWORD=geheim"))
-    # THEN the line says these alone
+    # THEN the command has only these flags
     assert form.validation.request == parse_line(
         "docker service update --publish-add 8002:8080 --env-add A=9 --limit-memory 384m web"
     )
-    # AND a field says what it was
+    # AND each field shows its previous value
     form.open_page(0)
     text = joined(field_rows(form, 90, roomy=True).lines)
     assert "was 256m" in text
@@ -91,27 +91,25 @@ def test_unknown_fields_and_the_order_of_mounts_are_kept() -> None:
     form.set("label", ("team=shop", "tier=web"))
     request = form.view.request
     assert request is not None
-    found = specs(form.view, request)
-    assert found is not None
-    before, after = found
+    result = specs(form.view, request)
+    assert result is not None
+    before, after = result
     # THEN all else is as it was read, and no task restarts
     before["Labels"] = after["Labels"]
     assert before == after
     assert [change.effect for change in changed(form.view)] == []
 
 
-def test_what_restarts_is_said_for_each_value() -> None:
+def test_each_changed_value_has_its_effect() -> None:
     # GIVEN a label and a variable that differ
     form = opened()
     form.set("label", ("team=other",))
     form.set("env", ("B=3", "A=1", "PASSWORD=geheim"))
-    # WHEN the changes are asked for
     effects = {change.label(): change.effect for change in changed(form.view)}
-    # THEN each says what it does to tasks
     assert effects == {"label team": Effect.NONE, "env B": Effect.RESTARTS}
 
 
-def test_the_side_shows_no_secret() -> None:
+def test_side_panel_hides_secrets() -> None:
     # GIVEN a variable whose name says that it is secret
     form = opened()
     form.set("env", ("B=2", "A=1", "PASSWORD=neu"))
@@ -124,43 +122,43 @@ def test_the_side_shows_no_secret() -> None:
 
 
 @pytest.mark.parametrize("name", ["name", "mode", "max-concurrent"])
-def test_what_cannot_be_changed_says_so(name: str) -> None:
+def test_immutable_fields_are_read_only(name: str) -> None:
     # GIVEN a field that no update can write
     form = opened()
     before = form.values
     form.go(name)
-    # WHEN one types into it
+    # WHEN text is typed into it
     type_in(form, "x")
     keys(form, "space", "right", "ctrl+u")
-    # THEN it stays, and the reason is there
+    # THEN the value is unchanged, and the form has the reason
     assert form.values == before
     assert form.frozen
 
 
-def test_a_pasted_update_is_taken_in() -> None:
+def test_pasted_update_fills_the_form() -> None:
     # GIVEN the form of a service
     form = opened()
     request = parse_line("docker service update --env-rm A --replicas 5 --network-rm app --image shop/web:2 web")
     assert isinstance(request, ServiceUpdate)
     assert key_of(request, form.ctx.snapshot) is not None
     # WHEN a line of an update is pasted
-    found = values_after(form.view, request)
-    assert not isinstance(found, str)
-    form.fill(found)
-    # THEN the fields hold what it comes to, and the form equals the same line
+    values = values_after(form.view, request)
+    assert not isinstance(values, str)
+    form.fill(values)
+    # THEN the fields have the resulting values, and the form gives the same request
     assert form.values["IMAGE"] == ("shop/web:2",)
     assert form.values["env"] == ("B=2", "PASSWORD=geheim")
     assert "network" not in form.values
     assert form.validation.request == request
 
 
-def test_a_wrong_value_leaves_the_rest_judged() -> None:
-    # GIVEN a value that cannot be read, in a list whose values are told apart by key
+def test_invalid_value_does_not_hide_other_changes() -> None:
+    # GIVEN an invalid value in a keyed list
     form = opened()
     form.set("mount", ("type=volume,source=z,target=/z", "nonsense"))
     form.set("replicas", ("4",))
-    # THEN it is said at its field, nothing is sent, and what else changes is still told
-    assert sentences(form, "mount")
+    # THEN its field has an error, nothing is sent, and the other changes are still listed
+    assert messages(form, "mount")
     assert form.validation.request is None
     assert [change.label() for change in changed(form.view)] == ["replicas"]
 
@@ -172,52 +170,52 @@ def merge(read: dict[str, Any], theirs: dict[str, Any], yours: dict[str, Any]) -
     return merge_rows(read, theirs, yours, LISTS)
 
 
-def test_what_only_one_side_changed_is_taken() -> None:
+def test_one_sided_changes_merge_without_conflict() -> None:
     # GIVEN an image changed here, and a variable changed there
     read = {"IMAGE": ("a:1",), "env": ("A=1", "B=2")}
     theirs = {"IMAGE": ("a:1",), "env": ("A=9", "B=2")}
     yours = {"IMAGE": ("a:2",), "env": ("A=1", "B=2", "C=3")}
     # WHEN they are put side by side
-    found = merge(read, theirs, yours)
-    # THEN nothing is asked, and both changes are in what comes of it
-    assert not any(row.conflict for row in found)
-    assert merged(theirs, found, {}) == {"IMAGE": ("a:2",), "env": ("A=9", "B=2", "C=3")}
+    rows = merge(read, theirs, yours)
+    # THEN there is no conflict, and the result has both changes
+    assert not any(row.conflict for row in rows)
+    assert merged(theirs, rows, {}) == {"IMAGE": ("a:2",), "env": ("A=9", "B=2", "C=3")}
 
 
-def test_what_both_changed_is_chosen() -> None:
+def test_conflict_is_resolved_by_choosing_a_side() -> None:
     # GIVEN a limit that both changed, each to something else
-    found = merge({"limit-memory": ("256m",)}, {"limit-memory": ("512m",)}, {"limit-memory": ("384m",)})
-    assert [row.conflict for row in found] == [True]
-    # WHEN a side is chosen THEN it is what comes of it
-    assert merged({"limit-memory": ("512m",)}, found, {0: Side.YOURS}) == {"limit-memory": ("384m",)}
-    assert merged({"limit-memory": ("512m",)}, found, {0: Side.THEIRS}) == {"limit-memory": ("512m",)}
+    rows = merge({"limit-memory": ("256m",)}, {"limit-memory": ("512m",)}, {"limit-memory": ("384m",)})
+    assert [row.conflict for row in rows] == [True]
+    # WHEN a side is chosen THEN the result has its value
+    assert merged({"limit-memory": ("512m",)}, rows, {0: Side.YOURS}) == {"limit-memory": ("384m",)}
+    assert merged({"limit-memory": ("512m",)}, rows, {0: Side.THEIRS}) == {"limit-memory": ("512m",)}
 
 
-def test_two_things_on_one_port_can_both_stay() -> None:
+def test_port_conflict_can_keep_both() -> None:
     # GIVEN a port that both published, for different things
     read = {"publish": ("8001:80",)}
     theirs = {"publish": ("8001:80", "8002:443")}
-    found = merge(read, theirs, {"publish": ("8001:80", "8002:8080")})
-    assert found[0].conflict
-    assert found[0].renamed == "8003:8080"
+    rows = merge(read, theirs, {"publish": ("8001:80", "8002:8080")})
+    assert rows[0].conflict
+    assert rows[0].renamed == "8003:8080"
     # WHEN both are taken THEN yours is on the next free port
-    assert merged(theirs, found, {0: Side.BOTH})["publish"] == ("8001:80", "8002:443", "8003:8080")
+    assert merged(theirs, rows, {0: Side.BOTH})["publish"] == ("8001:80", "8002:443", "8003:8080")
 
 
-def test_what_both_took_away_or_changed_alike_is_no_conflict() -> None:
+def test_identical_changes_are_not_a_conflict() -> None:
     # GIVEN a variable gone on both sides, and one that both changed alike
     read, other = {"env": ("A=1", "B=2", "C=3")}, {"env": ("B=9", "C=3")}
-    found = merge(read, other, other)
-    # THEN nothing is asked, and theirs stands
-    assert not any(row.conflict for row in found)
-    assert merged(other, found, {}) == other
+    rows = merge(read, other, other)
+    # THEN there is no conflict
+    assert not any(row.conflict for row in rows)
+    assert merged(other, rows, {}) == other
 
 
-def test_yours_taken_away_and_theirs_changed_is_a_conflict() -> None:
-    # GIVEN a mount that is gone here and another there
+def test_removed_here_and_changed_there_is_a_conflict() -> None:
+    # GIVEN a mount that was removed here and changed there
     read = {"mount": ("type=volume,source=a,target=/a",)}
     theirs = {"mount": ("type=volume,source=b,target=/a",)}
-    found = merge(read, theirs, {})
-    assert [(row.key, row.conflict) for row in found] == [("/a", True)]
+    rows = merge(read, theirs, {})
+    assert [(row.key, row.conflict) for row in rows] == [("/a", True)]
     # WHEN yours is taken THEN it is gone
-    assert merged(theirs, found, {0: Side.YOURS}) == {}
+    assert merged(theirs, rows, {0: Side.YOURS}) == {}

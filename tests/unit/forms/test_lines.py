@@ -1,4 +1,4 @@
-"""Any docker command fills its form, and the form comes to the same request again, gone through or not."""
+"""Any docker command fills its form, and the form builds the same request again."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PLAIN = [name for name in FORMS if form(name).edit is None and form(name).build 
 @pytest.mark.parametrize("name", PLAIN)
 @settings(max_examples=40, deadline=None)
 @given(data=st.data())
-def test_a_line_fills_a_form_that_comes_to_the_same(name: str, data: st.DataObject) -> None:
+def test_command_round_trips_through_its_form(name: str, data: st.DataObject) -> None:
     # GIVEN a line of the verb of a form, pasted as people paste it
     spec = form(name)
     words = data.draw(lines(spec.verb))
@@ -37,26 +37,26 @@ def test_a_line_fills_a_form_that_comes_to_the_same(name: str, data: st.DataObje
         return  # a line with control characters cannot be pasted
     # WHEN it fills the fields
     values = values_of(spec, pasted.request)
-    # THEN they come to the same request, with what the form always sends (a form that rotates always does)
+    # THEN they build the same request, plus the flags that the form always sends
     always = {name: texts for name, texts in spec.extra.to_flags({}).items() if name in spec.hidden}
     given = {**dict(pasted.request.options.items), **always}
     assert build(spec, values).request == replace(pasted.request, options=OptionSet.of(spec.verb.table, given))
-    # AND so they do when one has gone through all of them without a change
+    # AND also after visiting every field without a change
     filled = make(spec)
     filled.fill(values)
     for _ in filled.groups:
         for _ in range(len(filled.group.fields) + 1):
             keys(filled, "tab")
         keys(filled, "f4")
-    # (a value that is empty cannot stand among others in a field)
+    # (a list field cannot hold empty values)
     assert filled.values == cleaned(values)
 
 
 @pytest.mark.parametrize("text", ["docker service create --nosuch x nginx", "docker service create -p 1:2:3:4 nginx"])
-def test_a_broken_line_says_what_is_wrong_and_fills_nothing(text: str) -> None:
+def test_invalid_pasted_command_gives_one_error(text: str) -> None:
     # GIVEN a line with something wrong WHEN it is pasted
     pasted = pasted_line(text)
-    # THEN it is known for one, with one sentence
+    # THEN it is recognised as a command, with one error
     assert pasted is not None
     assert pasted.request is None
     assert len(pasted.errors) == 1

@@ -1,4 +1,4 @@
-"""Forms as values: fields from the flag table, typing, completion, errors at their field, lines both ways."""
+"""The form model: fields from the flag table, typing, completion, field errors, and conversion to and from commands."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.change.service.requests import ServiceCreate
 from backends.change.verbs import verb_for
 from backends.model import Image, Kind
 from tests.unit.change.world import world
-from tests.unit.forms.support import keys, make, sentences, suggested, type_in
+from tests.unit.forms.support import keys, make, messages, suggested, type_in
 from tui.actions.line.paths import paths
 from tui.forms.draw import command_rows, field_rows, find_rows, section_rows
 from tui.forms.fields import ListSyntax, Shape, all_fields, groups_of
@@ -31,9 +31,9 @@ CREATE = verb_for(ServiceCreate)
 def test_every_flag_of_the_verb_has_a_field(name: str) -> None:
     # GIVEN a form
     spec = form(name)
-    # WHEN its pages are asked for
+    # WHEN its pages are built
     shown = {field.name for group in groups_of(spec) for field in group.fields}
-    # THEN each flag of its verb is on one, but those it says it hides
+    # THEN each flag of its verb is on a page, except the hidden ones
     assert set(spec.verb.table) - spec.hidden <= shown
     assert set(spec.essentials) == {field.name for field in groups_of(spec)[0].fields}
 
@@ -44,7 +44,7 @@ def test_every_flag_of_the_verb_has_a_field(name: str) -> None:
     st.sampled_from(["env", "label", "publish"]),
     st.lists(st.text(min_size=1, max_size=12) | st.text(st.sampled_from('aA1=,, "'), min_size=1), max_size=5),
 )
-def test_several_values_in_one_text_are_read_back_as_they_were(name: str, values: list[str]) -> None:
+def test_list_syntax_round_trips(name: str, values: list[str]) -> None:
     # GIVEN values that may hold commas, blanks and quotes WHEN they are written as one text and read back
     field = all_fields(form("service-create"))[name]
     # THEN they are the same
@@ -52,14 +52,12 @@ def test_several_values_in_one_text_are_read_back_as_they_were(name: str, values
 
 
 @given(st.text(alphabet='a=,"  :/', max_size=30), st.integers(0, 30))
-def test_every_place_of_the_cursor_is_in_one_value(text: str, cursor: int) -> None:
-    # GIVEN any text WHEN the value at a cursor is asked for
+def test_item_at_any_cursor_lies_within_the_text(text: str, cursor: int) -> None:
     piece = ListSyntax().item_at(text, min(cursor, len(text)))
-    # THEN it lies within the text
     assert 0 <= piece.start <= max(piece.start, piece.end) <= len(text)
 
 
-def test_a_service_takes_two_fields() -> None:
+def test_service_needs_only_image_and_name() -> None:
     # GIVEN a new service
     form = make("service-create")
     # WHEN image and name are typed
@@ -71,42 +69,42 @@ def test_a_service_takes_two_fields() -> None:
     assert form.validation.request == parse_line("docker service create --name web2 nginx:1.27")
 
 
-def test_what_is_needed_is_said_before_it_is_sent() -> None:
-    # GIVEN a form without an image WHEN it is judged
+def test_missing_image_is_reported() -> None:
+    # GIVEN a form without an image WHEN it is validated
     form = make("service-create")
     # THEN there is nothing to send, and the image is what is missing
     assert form.validation.request is None
     assert form.validation.missing == ("IMAGE",)
 
 
-def test_a_port_that_is_taken_is_said_while_typed_and_the_next_free_one_is_offered() -> None:
+def test_used_port_is_reported_and_a_free_one_offered() -> None:
     # GIVEN web on port 8080
     form = make("service-create")
     form.go("publish")
     # WHEN the same port is typed, though no image is there yet
     type_in(form, "8080:80")
-    # THEN it is said at the field
-    assert any("8080" in text and "web" in text for text in sentences(form, "publish"))
+    # THEN the field has an error
+    assert any("8080" in text and "web" in text for text in messages(form, "publish"))
     # WHEN the offer is taken
     assert form.accept_offer()
-    # THEN the next free port stands there, with nothing wrong
+    # THEN the field has the next free port and no error
     assert form.values["publish"] == ("8081:80",)
     assert not form.view.errors("publish")
-    # WHEN the field is put back, THEN what was typed is there again
+    # WHEN the field is reset THEN the typed value is restored
     form.reset_field()
     assert form.values.get("publish") in ((), None, ("8080:80",))
 
 
-def test_one_key_takes_from_the_list_that_is_open_and_opens_it_where_none_is() -> None:
+def test_accept_offer_opens_the_list_then_takes_the_first_item() -> None:
     # GIVEN a field at which nothing is typed
     form = make("service-create")
     form.go("network")
-    # WHEN the offer is asked for THEN what there is stands to be chosen, and nothing of it is
+    # WHEN the offer is accepted THEN the list opens with nothing selected
     assert form.accept_offer()
     assert form.suggestions is not None
     assert form.suggestions.chosen is None
     first = form.suggestions.items[0].text
-    # WHEN it is asked for again THEN it is the first of the list
+    # WHEN it is accepted again THEN the first item is taken
     assert form.accept_offer()
     assert form.values["network"] == (first,)
     # AND it is refused where there is nothing
@@ -114,50 +112,47 @@ def test_one_key_takes_from_the_list_that_is_open_and_opens_it_where_none_is() -
     assert not form.accept_offer()
 
 
-def test_two_variables_in_one_value_are_told_how_they_are_parted() -> None:
-    # GIVEN two variables that are parted by a comma only, which is one value for docker
+def test_comma_separated_variables_get_a_hint() -> None:
+    # GIVEN two variables separated only by a comma, which docker reads as one value
     form = make("service-create")
     form.go("env")
     type_in(form, "A=1,B=2")
-    # THEN it is said how a second one is begun, and what is typed is kept
+    # THEN a hint explains the separator, and the typed value is kept
     text = joined(field_rows(form, 90, roomy=False).lines)
     assert "separate two with a comma and a space" in text
     assert form.values["env"] == ("A=1,B=2",)
-    # WHEN they are parted so THEN there are two and nothing is said
+    # WHEN they are separate values THEN there is no hint
     form.set("env", ("A=1", "B=2"))
     assert "separate two" not in joined(field_rows(form, 90, roomy=False).lines)
 
 
-def test_constraints_say_what_matches() -> None:
+def test_constraint_shows_the_matching_nodes() -> None:
     # GIVEN a constraint that only workers meet
     form = make("service-create")
     form.go("constraint")
     type_in(form, "node.role==worker")
     # WHEN the field is drawn
     text = joined(field_rows(form, 90, roomy=False).lines)
-    # THEN it is said how many nodes match, and which
     assert "matches 2 of 3" in text
     assert "w1" in text
 
 
-def test_secrets_that_are_not_there_are_said() -> None:
-    # GIVEN a secret that nobody made
+def test_missing_secret_is_reported() -> None:
     form = make("service-create", replace(world(), listed=dict.fromkeys(Kind, 1.0)))
     form.go("secret")
     type_in(form, "nosuch")
-    # THEN it is said at the field
-    assert sentences(form, "secret") == ["secret nosuch not found"]
+    assert messages(form, "secret") == ["secret nosuch not found"]
 
 
-def test_networks_complete_and_tab_takes_the_first_that_fits() -> None:
+def test_tab_completes_a_network_name() -> None:
     # GIVEN the field of networks
     form = make("service-create")
     form.go("network")
-    # WHEN the begin of a name is typed, and tab is pressed
+    # WHEN a prefix is typed, and tab is pressed
     type_in(form, "ap")
     assert form.suggestions is not None
     keys(form, "tab")
-    # THEN the name stands there, and the cursor is still in the field
+    # THEN the name is completed, and the field keeps the focus
     assert form.values["network"] == ("app",)
     assert form.field is not None
     assert form.field.name == "network"
@@ -166,55 +161,54 @@ def test_networks_complete_and_tab_takes_the_first_that_fits() -> None:
     assert form.field.name == "publish"
 
 
-def test_a_network_that_is_not_there_can_be_made_below_those_that_are() -> None:
+def test_create_network_is_offered_after_existing_ones() -> None:
     # GIVEN a form
     form = make("service-create")
     form.go("network")
-    # WHEN a part of a name is typed THEN what is there comes first and is chosen, and the last one makes what is typed
+    # WHEN a prefix is typed THEN existing networks come first and are selected, and the last item creates one
     type_in(form, "ap")
     assert form.suggestions is not None
-    assert [one.creates for one in form.suggestions.items] == ["", "ap"]
+    assert [item.creates for item in form.suggestions.items] == ["", "ap"]
     assert form.suggestions.at == 0
-    # WHEN nothing of that name is there THEN the tab goes on: a form is never opened by itself
+    # WHEN nothing matches THEN nothing is selected, so tab never opens a form by accident
     type_in(form, "p2")
     assert form.suggestions is not None
-    assert [one.creates for one in form.suggestions.items] == ["app2"]
+    assert [item.creates for item in form.suggestions.items] == ["app2"]
     assert form.suggestions.chosen is None
-    # WHEN it is chosen THEN it waits to be made, and what was typed stays
+    # WHEN it is selected THEN its creation is pending, and the typed text stays
     keys(form, "down", "tab")
     assert form.to_create is not None
     assert form.values["network"] == ("app2",)
-    # WHEN it was made, under another name THEN that is taken, and one goes on
+    # WHEN it was created under another name THEN the field takes that name
     form.accept_created(form.to_create, "app3")
     assert form.values["network"] == ("app3",)
     assert form.suggestions is None
 
 
 @pytest.mark.parametrize("typed", ["app", "web net", "host", "n-app", "alias=x", "-x"])
-def test_what_is_there_or_no_name_is_not_made(typed: str) -> None:
-    # GIVEN a form whose network is there by name or ID, or no name
+def test_create_is_not_offered_for_existing_or_invalid_names(typed: str) -> None:
+    # GIVEN the name or ID of an existing network, or an invalid name
     form = make("service-create")
     form.go("network")
     form.paste(typed)
     form.list_all()
-    # THEN nothing is offered to be made
-    found = form.suggestions.items if form.suggestions is not None else ()
-    assert not any(one.creates for one in found)
+    items = form.suggestions.items if form.suggestions is not None else ()
+    assert not any(item.creates for item in items)
 
 
-def test_a_network_in_the_long_form_is_made_and_keeps_what_stands_before_it() -> None:
+def test_created_network_keeps_the_long_form_prefix() -> None:
     # GIVEN a network by name=
     form = make("service-create")
     form.go("network")
     type_in(form, "name=cache")
     keys(form, "down", "tab")
-    # WHEN it was made THEN it stands behind name=
+    # WHEN it was created THEN the name follows name=
     assert form.to_create is not None
     form.accept_created(form.to_create, "cache")
     assert form.values["network"] == ("name=cache",)
 
 
-def test_files_of_this_machine_are_offered_where_they_are_read(tmp_path: Path) -> None:
+def test_env_file_completes_local_paths(tmp_path: Path) -> None:
     # GIVEN a folder with a file of variables, a folder and something hidden
     (tmp_path / "web.env").write_text("A=1")
     (tmp_path / "wide").mkdir()
@@ -222,34 +216,33 @@ def test_files_of_this_machine_are_offered_where_they_are_read(tmp_path: Path) -
     (tmp_path / ".hidden").write_text("")
     form = make("service-create", paths=paths)
     form.go("env-file")
-    # WHEN the folder is typed THEN what is in it is offered, the first to be taken
+    # WHEN the folder is typed THEN its entries are offered
     form.paste(f"{tmp_path}/")
     assert suggested(form) == [f"{tmp_path}/web.env", f"{tmp_path}/wide/"]
-    # WHEN the folder is taken THEN one goes on in it, and a file ends it
+    # WHEN a folder is accepted THEN completion continues in it, and a file ends it
     keys(form, "down", "tab")
     assert suggested(form) == [f"{tmp_path}/wide/low.env"]
     keys(form, "tab")
     assert form.values["env-file"] == (f"{tmp_path}/wide/low.env",)
     assert form.suggestions is None
-    # AND what is hidden only after its dot
+    # AND hidden files are offered only after a dot
     form.set("env-file", ())
     form.paste(f"{tmp_path}/.")
     assert suggested(form) == [f"{tmp_path}/.hidden"]
 
 
-def test_the_source_of_a_bind_mount_is_a_path_where_the_engine_is_here(tmp_path: Path) -> None:
+def test_bind_source_completes_only_for_a_local_engine(tmp_path: Path) -> None:
     # GIVEN a folder
     (tmp_path / "data").mkdir()
-    for here in (True, False):
-        form = make("service-create", paths=paths, is_local=here)
+    for is_local in (True, False):
+        form = make("service-create", paths=paths, is_local=is_local)
         form.go("mount")
-        # WHEN the source of a bind is typed THEN it is offered, where paths of this machine are meant
         form.paste(f"type=bind,source={tmp_path}/d")
-        assert suggested(form) == ([f"type=bind,source={tmp_path}/data/"] if here else [])
+        assert suggested(form) == ([f"type=bind,source={tmp_path}/data/"] if is_local else [])
 
 
-def test_an_image_that_is_typed_whole_is_never_replaced_by_a_longer_one() -> None:
-    # GIVEN images that begin as what is typed does
+def test_tab_does_not_extend_a_complete_image_name() -> None:
+    # GIVEN images that start with the typed text
     form = make("service-create")
     type_in(form, "shop/web")
     # WHEN tab is pressed
@@ -258,28 +251,28 @@ def test_an_image_that_is_typed_whole_is_never_replaced_by_a_longer_one() -> Non
     assert form.values["IMAGE"] == ("shop/web",)
 
 
-def test_what_is_known_only_after_the_last_key_is_offered_then() -> None:
-    # GIVEN the begin of an image's name, typed before the images were told
+def test_suggestions_update_when_the_snapshot_changes() -> None:
+    # GIVEN a prefix of an image name, typed before the images were listed
     before = world()
     tags = ("hshar/mysql:5", "hshar/webapp:latest")
-    told = {tag: Image(image_id=tag, tags=(tag,)) for tag in tags}
+    images = {tag: Image(image_id=tag, tags=(tag,)) for tag in tags}
     form = make("service-create", before)
     type_in(form, "hs")
     assert suggested(form) == []
-    # WHEN they are
-    form.ctx = replace(form.ctx, snapshot=replace(before, images={tags[1]: told[tags[1]]}))
+    # WHEN they are listed
+    form.ctx = replace(form.ctx, snapshot=replace(before, images={tags[1]: images[tags[1]]}))
     form.relist()
     # THEN they can be chosen, with no further key
     assert suggested(form) == [tags[1]]
     # WHEN one is chosen and others come THEN it is still the chosen one
     keys(form, "down")
-    form.ctx = replace(form.ctx, snapshot=replace(before, images=told))
+    form.ctx = replace(form.ctx, snapshot=replace(before, images=images))
     form.relist()
     assert suggested(form) == list(tags)
     assert form.suggestions is not None
     assert form.suggestions.chosen is not None
     assert form.suggestions.chosen.text == tags[1]
-    # WHEN the list is closed THEN nothing that becomes known opens it again
+    # WHEN the list is closed THEN new data does not reopen it
     keys(form, "escape")
     form.relist()
     assert suggested(form) == []
@@ -311,7 +304,7 @@ def test_values_with_commas_have_a_row_each_in_their_section() -> None:
         ("secret", "source=a,target=b, c", ("source=a,target=b", "c")),
     ],
 )
-def test_a_field_reads_the_same_on_its_section_as_on_the_first_page(
+def test_field_parses_alike_in_its_section_and_on_the_first_page(
     name: str, typed: str, values: tuple[str, ...]
 ) -> None:
     for section in (False, True):
@@ -333,7 +326,7 @@ def test_a_field_reads_the_same_on_its_section_as_on_the_first_page(
         field = form.field
         assert field is not None
         rows = form.rows_of(field)
-        assert [one for row in rows for one in field.syntax.split(row)] == list(values)
+        assert [value for row in rows for value in field.syntax.split(row)] == list(values)
         # AND a change of one leaves the others
         form.focus(form.at)
         keys(form, "home")
@@ -351,7 +344,7 @@ def test_several_pasted_lines_are_several_values() -> None:
     assert form.values["env"] == ("A=1", "B=two, three", "C=3")
 
 
-def test_a_pasted_docker_line_fills_the_form_and_can_be_taken_back() -> None:
+def test_pasted_command_fills_the_form_and_can_be_undone() -> None:
     # GIVEN a form with a name
     form = make("service-create")
     form.set("name", ("before",))
@@ -361,23 +354,31 @@ def test_a_pasted_docker_line_fills_the_form_and_can_be_taken_back() -> None:
     assert pasted is not None
     assert pasted.request is not None
     form.fill_request(pasted.request)
-    # THEN all of it stands in its fields
+    # THEN its values fill the fields
     assert form.values["IMAGE"] == ("hshar/webapp",)
     assert form.values["COMMAND"] == ("sh -c 'echo hi'",)
     assert form.values["detach"] == ("true",)
     assert form.validation.request == pasted.request
-    # WHEN it is taken back THEN what was typed is there
+    # WHEN it is undone THEN the earlier values are restored
     form.reset_field()
     assert form.values == {"name": ("before",)}
 
 
 @pytest.mark.parametrize("text", ["docker", "service create", "docker build .", "nginx", "A=docker service"])
-def test_a_value_is_no_docker_line(text: str) -> None:
-    # GIVEN text that may stand in a field WHEN it is pasted THEN it is no line that changes something
+def test_plain_value_is_not_treated_as_a_command(text: str) -> None:
     assert pasted_line(text) is None
 
 
-def test_switches_and_choices_are_turned_not_typed() -> None:
+def test_a_switch_that_is_on_by_default_can_be_turned_off() -> None:
+    form = make("network-create")
+    form.go("ipv4")
+    keys(form, "space")
+    assert form.values["ipv4"] == ("false",)
+    keys(form, "space")
+    assert "ipv4" not in form.values
+
+
+def test_switches_toggle_and_choices_cycle() -> None:
     # GIVEN a switch and a choice
     form = make("service-create")
     form.go("tty")
@@ -386,26 +387,25 @@ def test_switches_and_choices_are_turned_not_typed() -> None:
     keys(form, "space")
     assert "tty" not in form.values
     form.go("mode")
-    # WHEN one goes through a choice
+    # WHEN the choice is cycled
     keys(form, "right", "right")
     # THEN it is one of its values
     assert form.values["mode"][0] in ("replicated", "global", "replicated-job", "global-job")
 
 
-def test_a_field_is_found_by_any_word_about_it() -> None:
-    # GIVEN a form in which one looks for a field
+def test_find_matches_part_of_a_field_name() -> None:
     form = make("service-create")
     keys(form, "ctrl+f")
     type_in(form, "grace")
     assert [field.name for field in form.matches] == ["stop-grace-period"]
-    # WHEN it is gone to THEN the cursor is in it
+    # WHEN the match is accepted THEN it has the focus
     keys(form, "enter")
     assert form.field is not None
     assert form.field.name == "stop-grace-period"
 
 
-def test_find_prefers_the_field_that_is_called_so() -> None:
-    # GIVEN a field with the name of what is searched, behind another with the same label
+def test_find_prefers_an_exact_name() -> None:
+    # GIVEN a field with the searched name, after another with the same label
     form = make("service-create")
     keys(form, "ctrl+f")
     # WHEN its name is typed THEN it is the first match
@@ -413,8 +413,8 @@ def test_find_prefers_the_field_that_is_called_so() -> None:
     assert [field.name for field in form.matches][:2] == ["COMMAND", "health-cmd"]
 
 
-def test_all_errors_are_found_at_once_and_gone_through() -> None:
-    # GIVEN three fields that are wrong in ways of their own
+def test_next_error_visits_every_invalid_field() -> None:
+    # GIVEN three fields with different errors
     form = make("service-create")
     form.fill(
         {
@@ -425,10 +425,10 @@ def test_all_errors_are_found_at_once_and_gone_through() -> None:
             "log-opt": ("a",),
         }
     )
-    # WHEN it is judged THEN each has its own error
+    # WHEN it is validated THEN each has its own error
     wrong = {finding.flag for finding in form.findings if finding.severity is Severity.ERROR}
     assert {"name", "update-delay", "generic-resource"} <= wrong
-    # WHEN one goes from error to error THEN each is come to
+    # WHEN jumping from error to error THEN each field is visited
     seen = set()
     for _ in range(len(wrong)):
         assert form.next_error()
@@ -437,31 +437,31 @@ def test_all_errors_are_found_at_once_and_gone_through() -> None:
     assert seen == wrong
 
 
-def test_what_the_engine_refused_stays_at_its_field_until_that_is_changed() -> None:
+def test_engine_error_stays_until_its_field_changes() -> None:
     # GIVEN a form that was sent
     form = make("service-create")
     form.fill({"IMAGE": ("nginx",), "name": ("new",)})
     # WHEN the engine refuses the name
     form.refuse("name conflicts with an existing object", "name", "the engine: rpc error")
-    # THEN the cursor is there, with the sentence
+    # THEN that field has the focus and the message
     assert form.field is not None
     assert form.field.name == "name"
-    assert sentences(form, "name") == ["name conflicts with an existing object"]
+    assert messages(form, "name") == ["name conflicts with an existing object"]
     assert form.values["name"] == ("new",)
-    # WHEN the name is changed THEN it goes
+    # WHEN the name is changed THEN the error is cleared
     type_in(form, "2")
-    assert sentences(form, "name") == []
+    assert messages(form, "name") == []
 
 
 @pytest.mark.parametrize("api_version", ["1.24", "1.40", "1.51"])
-def test_flags_that_the_engine_does_not_have_are_refused_at_their_field(api_version: str) -> None:
+def test_unsupported_flags_are_errors_on_their_field(api_version: str) -> None:
     # GIVEN an engine WHEN a capability is added, which came with API 1.41
     form = make("service-create", api_version=api_version)
     form.fill({"IMAGE": ("nginx",), "cap-add": ("NET_ADMIN",)})
-    # THEN it is said where the engine is older, in the CLI's words
-    said = sentences(form, "cap-add")
-    assert bool(said) == (api_version != "1.51")
-    assert all("requires API version 1.41" in text for text in said)
+    # THEN older engines give an error in the CLI's wording
+    errors = messages(form, "cap-add")
+    assert bool(errors) == (api_version != "1.51")
+    assert all("requires API version 1.41" in text for text in errors)
 
 
 HOSTILE = [
@@ -485,19 +485,19 @@ HOSTILE = [
 
 
 @pytest.mark.parametrize("number", range(len(HOSTILE)))
-def test_any_value_in_any_field_is_judged_and_drawn(number: int) -> None:
+def test_hostile_values_validate_and_render_in_every_field(number: int) -> None:
     # GIVEN a hostile value
     value = HOSTILE[number]
     for name, field in all_fields(form("service-create")).items():
         filled = make("service-create")
         filled.fill({"IMAGE": ("nginx",), name: (value,)})
-        # WHEN it stands in a field
+        # WHEN it is put in a field
         filled.go(name)
-        judged = filled.validation
-        # THEN it is judged, the line means the same again, and no row is wider than its place
-        if judged.request is not None and field.shape is not Shape.SWITCH:
-            back = parse_line(judged.line)
-            assert back == judged.request or not isinstance(back, ServiceCreate)
+        validation = filled.validation
+        # THEN it is validated, the command round-trips, and no row is too wide
+        if validation.request is not None and field.shape is not Shape.SWITCH:
+            back = parse_line(validation.line)
+            assert back == validation.request or not isinstance(back, ServiceCreate)
         for row in field_rows(filled, 78, roomy=False).lines:
             assert line_width(row) <= 80, name
         assert len(command_rows(filled, 76, 2)) <= 2
@@ -510,7 +510,7 @@ def test_every_page_is_drawn_at_any_width() -> None:
     for width in (54, 78, 86, 200):
         for page in range(len(form.groups)):
             form.open_page(page)
-            # WHEN a page is drawn THEN no row is wider than its place
+            # WHEN a page is drawn THEN no row is too wide
             rows = field_rows(form, width, roomy=True).lines
             assert all(line_width(row) <= width + 2 for row in rows)
     assert all(line_width(row) <= 25 for row in section_rows(form, 25))
@@ -518,7 +518,7 @@ def test_every_page_is_drawn_at_any_width() -> None:
     assert find_rows(form, 60)[0]
 
 
-def test_values_of_a_request_make_the_same_request_again() -> None:
+def test_request_round_trips_through_form_values() -> None:
     # GIVEN a line with many flags
     line = (
         "docker service create --name a --mode global --network name=app,alias=x -p published=81,target=80,mode=host "
@@ -527,20 +527,22 @@ def test_values_of_a_request_make_the_same_request_again() -> None:
     request = parse_line(line)
     assert isinstance(request, ServiceCreate)
     form = make("service-create")
-    # WHEN it fills a form, and each field is gone through
+    # WHEN it fills a form, and each field is visited
     form.fill(values_of(form.spec, request))
     for _ in all_fields(form.spec):
         keys(form, "tab")
     for _ in form.groups:
         keys(form, "f4")
-    # THEN the form comes to the same request
+    # THEN the form builds the same request
     assert parse_line(form.validation.line) == request
 
 
 @pytest.mark.parametrize(
     ("form_id", "line"),
-    [("service-create", "docker service create IMAGE"), ("network-create", "docker network create NETWORK")],
+    [
+        ("service-create", "docker service create IMAGE"),
+        ("network-create", "docker network create --driver overlay NETWORK"),
+    ],
 )
-def test_what_is_not_typed_yet_stands_in_the_line_as_the_cli_names_it(form_id: str, line: str) -> None:
-    # GIVEN an empty form THEN its line has the argument's name, in capitals
+def test_empty_form_shows_argument_placeholders(form_id: str, line: str) -> None:
     assert make(form_id).validation.line == line

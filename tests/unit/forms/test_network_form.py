@@ -1,4 +1,4 @@
-"""The form of a network: what it comes to, what the cluster says to it, what it offers."""
+"""The network form: the request it builds, its validation against the cluster, and its suggestions."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ MACHINES = (
     ),
     NodeRoutes("w1", "w1", ROUTES[1:2], (HostInterface("eth0", ("10.20.0.2/16",), 1400),), "eth0"),
 )
-SEEN = KnownRoutes(MACHINES, (("w2", "down, not asked"),), NOW)
+SEEN = KnownRoutes(MACHINES, (("w2", "down, skipped"),), NOW)
 
 
 def _snapshot(**more: Any) -> Snapshot:
@@ -71,17 +71,17 @@ def _text(row: Line | None) -> str:
 def _choices(name: str, form: Form) -> list[str]:
     choices = SPEC.fields[name].choices
     assert choices is not None
-    return [one.text for one in choices(form.view)]
+    return [item.text for item in choices(form.view)]
 
 
 def _side(form: Form) -> str:
     return "\n".join(_text(row) for row in SPEC.side(form.view, 44))
 
 
-def test_fields_of_their_own_become_options_and_come_back() -> None:
+def test_dedicated_fields_round_trip_as_driver_options() -> None:
     # GIVEN fields for encryption, MTU and parent beside another option
     form = _form(NETWORK="n", driver="overlay", encrypted="true", mtu="1350", opt="com.docker.network.driver.x=1")
-    # WHEN the line is made THEN they are options of the driver
+    # WHEN the command is built THEN they are driver options
     line = (
         "docker network create --driver overlay --opt encrypted= --opt com.docker.network.driver.mtu=1350 "
         "--opt com.docker.network.driver.x=1 n"
@@ -93,27 +93,27 @@ def test_fields_of_their_own_become_options_and_come_back() -> None:
     other = _form()
     other.fill_request(request)
     assert other.values == form.values
-    # THEN one that is written by hand as well counts as written by hand
+    # THEN an explicit option overrides its dedicated field
     assert to_flags({"mtu": ("1400",), "opt": ("com.docker.network.driver.mtu=9000",)})["opt"] == (
         "com.docker.network.driver.mtu=9000",
     )
     assert from_flags({"opt": ("parent=eth0", "a=b")}) == {"parent": ("eth0",), "opt": ("a=b",)}
 
 
-def test_a_subnet_is_held_against_networks_and_routes_and_free_ones_are_offered() -> None:
-    # GIVEN an overlay over the network on which the nodes are
+def test_subnet_is_checked_against_networks_and_routes() -> None:
+    # GIVEN an overlay that overlaps the nodes' network
     form = _form(NETWORK="shop", driver="overlay", subnet="10.20.0.0/16", here="subnet")
-    # THEN the error stands at the field, alone, with free ones
-    found = [f for f in form.findings if f.flag == "subnet" and f.severity > Severity.NOTE]
-    assert [f.severity for f in found] == [Severity.ERROR]
-    assert found[0].message.endswith("the route of eth0 on 3 nodes: nodes would lose contact with each other.")
+    # THEN the field has exactly one error
+    result = [f for f in form.findings if f.flag == "subnet" and f.severity > Severity.NOTE]
+    assert [f.severity for f in result] == [Severity.ERROR]
+    assert result[0].message.endswith("the route of eth0 on 3 nodes: nodes would lose contact with each other.")
     assert form.validation.errors
-    # THEN beside it stands each subnet, and who was not asked
+    # THEN the side panel lists each subnet and the skipped nodes
     side = _side(form)
-    assert "10.20.0.0/16 against those in use" in side
+    assert "10.20.0.0/16 vs. subnets in use" in side
     assert "✗ 10.20.0.0/16      eth0, all nodes" in side
     assert "✓ 10.0.1.0/24       app" in side
-    assert "? w2                down, not asked" in side
+    assert "? w2                down, skipped" in side
     assert "next free: 10.0.3.0/24" in side
     # WHEN the offer is taken THEN it is one of the pool, and the form is right
     assert form.accept_offer()
@@ -122,7 +122,7 @@ def test_a_subnet_is_held_against_networks_and_routes_and_free_ones_are_offered(
     assert _text(SPEC.fields["subnet"].verdict(form.view)) == "✓ 253 addresses"
 
 
-def test_host_bits_are_mended_by_the_offer() -> None:
+def test_offer_fixes_host_bits() -> None:
     form = _form(NETWORK="n", subnet="10.42.7.1/24", here="subnet")
     assert any("it should be 10.42.7.0/24" in f.message for f in form.findings)
     assert form.accept_offer()
@@ -146,32 +146,32 @@ def test_several_subnets_each_with_gateway_range_and_reserved_addresses() -> Non
     assert "--subnet 10.20.0.0/16 --subnet 2001:db8::/64" in form.validation.line
     assert "--aux-address router=10.20.9.1" in form.validation.line
     assert _text(SPEC.fields["parent"].verdict(form.view)) == "✓ on mgr and w1"
-    # WHEN the parent is none of this node THEN that is said at its field
+    # WHEN this node has no such interface THEN the field has an error
     form.fill({**form.values, "parent": ("eth7",)})
-    found = next(f for f in form.findings if f.flag == "parent")
-    assert found.message == "mgr has no interface eth7."
-    assert found.instead == "eth0 and eth1"
+    finding = next(f for f in form.findings if f.flag == "parent")
+    assert finding.message == "mgr has no interface eth7."
+    assert finding.instead == "eth0 and eth1"
 
 
-def test_a_packet_that_does_not_fit_the_wire_is_seen_and_one_that_does_is_offered() -> None:
-    # GIVEN a node whose wire takes 1400 bytes
+def test_oversized_mtu_is_reported_with_an_offer() -> None:
+    # GIVEN a node whose interface has an MTU of 1400
     form = _form(NETWORK="n", driver="overlay", mtu="1450", here="mtu")
-    # THEN it is said, with what fits
-    found = next(f for f in form.findings if f.flag == "mtu")
-    assert found.message.startswith("eth0 on w1 has an MTU of 1400, and VXLAN adds 50 bytes")
+    # THEN there is a finding, and an MTU that fits is offered
+    finding = next(f for f in form.findings if f.flag == "mtu")
+    assert finding.message.startswith("eth0 on w1 has an MTU of 1400, and VXLAN adds 50 bytes")
     assert form.accept_offer()
     assert form.values["mtu"] == ("1350",)
     assert _text(SPEC.fields["mtu"].verdict(form.view)) == "✓ fits eth0, 1400"
-    # WHEN it is no number THEN the error stands at the same field
+    # WHEN it is not a number THEN the same field has an error
     form.fill({**form.values, "mtu": ("lots",)})
     assert [f.flag for f in form.findings if f.severity is Severity.ERROR] == ["mtu"]
 
 
-def test_drivers_say_what_they_are_for_and_host_and_none_are_not_to_be_made() -> None:
+def test_drivers_are_described_and_host_is_not_offered() -> None:
     # WHEN the driver is chosen
     form = _form(here="driver")
     offered = _choices("driver", form)
-    # THEN those that can be made are gone through, plugins of nodes too
+    # THEN the creatable drivers are offered, including node plugins
     assert offered == ["bridge", "overlay", "macvlan", "ipvlan", "weave"]
     side = _side(form)
     for words in ("Drivers", "host", "once on each node", "plugin on 1 of 3 nodes"):
@@ -179,7 +179,7 @@ def test_drivers_say_what_they_are_for_and_host_and_none_are_not_to_be_made() ->
     # WHEN host is pasted all the same THEN it is refused
     form.fill({"NETWORK": ("n",), "driver": ("host",)})
     assert any(f.flag == "driver" and 'only one instance of "host"' in f.message for f in form.findings)
-    # WHEN a plugin of some nodes is chosen THEN that is said
+    # WHEN only some nodes have the plugin THEN that is reported
     engine = _snapshot().engine
     assert engine is not None
     plugged = msgspec.structs.replace(engine, network_plugins=(*engine.network_plugins, "weave"))
@@ -198,18 +198,18 @@ def test_drivers_say_what_they_are_for_and_host_and_none_are_not_to_be_made() ->
         ("config-from", "", "plan"),
     ],
 )
-def test_each_field_offers_what_there_is(field: str, typed: str, offered: str) -> None:
-    # GIVEN a plan among the networks
+def test_each_field_has_suggestions(field: str, typed: str, offered: str) -> None:
+    # GIVEN a config-only network
     plan = network("n-plan", "10.50.0.0/24", driver="macvlan", scope="local", node_id="mgr", config_only=True)
     base = _snapshot()
     form = _form(replace(base, networks={**base.networks, "n-plan": plan}), NETWORK="n")
     # WHEN something is typed THEN what fits is offered
     suggest = SPEC.fields[field].suggest
     assert suggest is not None
-    assert offered in [one.text for one in suggest(form.view, typed)]
+    assert offered in [item.text for item in suggest(form.view, typed)]
 
 
-def test_a_name_that_is_there_and_a_gateway_outside_are_errors_at_their_fields() -> None:
+def test_duplicate_name_and_foreign_gateway_are_errors() -> None:
     form = _form(NETWORK="app", subnet="10.42.0.0/24", gateway="10.43.0.1")
     flags = {f.flag for f in form.findings if f.severity is Severity.ERROR}
     assert {"NETWORK", "gateway"} <= flags
@@ -218,22 +218,22 @@ def test_a_name_that_is_there_and_a_gateway_outside_are_errors_at_their_fields()
     assert form.values["gateway"] == ("10.42.0.1",)
 
 
-def test_a_network_of_one_node_is_checked_as_that_nodes_engine_takes_it() -> None:
+def test_local_network_is_validated_against_its_node() -> None:
     # GIVEN another node whose engine is connected, with a network of its own
     far = network("n-far", "172.25.0.0/16", driver="bridge", scope="local", node_id="w1", name="far")
     base = _snapshot()
     snapshot = replace(
         base, networks={**base.networks, "n-far": far}, links={"w1": Link(endpoint="w1", state=LinkState.LIVE)}
     )
-    # WHEN a bridge is to be made there
+    # WHEN a bridge is to be created there
     form = _form(snapshot, NETWORK="far", node="w1", subnet="172.25.1.0/24", here="node")
     assert _choices("node", form) == ["mgr", "w1"]
-    # THEN its name and its subnets are those that count, and the line says where
-    found = {f.flag for f in form.findings if f.severity is Severity.ERROR}
-    assert found == {"NETWORK", "subnet"}
+    # THEN that node's names and subnets are checked, and the command names the node
+    result = {f.flag for f in form.findings if f.severity is Severity.ERROR}
+    assert result == {"NETWORK", "subnet"}
     assert form.validation.line.startswith("docker -H ssh://w1 network create")
     assert SPEC.engine.node(form.view) == "w1"
-    # WHEN it is made here THEN they are not
+    # WHEN it is created here THEN they are not
     form.fill({**form.values, "node": ("mgr",)})
     assert all(f.severity < Severity.ERROR for f in form.findings)
     # WHEN it is an overlay THEN there is no node to choose
@@ -254,25 +254,23 @@ def test_a_network_of_one_node_is_checked_as_that_nodes_engine_takes_it() -> Non
         ({"driver": "overlay", "opt": "mtu=1400"}, "opt"),
     ],
 )
-def test_what_is_wrong_with_an_option_stands_where_it_was_typed(values: dict[str, str], field: str) -> None:
+def test_option_error_is_on_the_field_where_it_was_typed(values: dict[str, str], field: str) -> None:
     # GIVEN an option by its own field, or among the others
     form = _form(NETWORK="n", **cast(Any, values))
-    # THEN what is wrong with it stands there and nowhere else
+    # THEN only that field has a finding
     about = {f.flag for f in form.findings if f.flag in ("opt", "mtu", "encrypted", "parent")}
     assert about == {field}
 
 
-def test_what_a_driver_is_for_is_said_alike_in_plan_list_and_form() -> None:
-    # GIVEN a driver
+def test_driver_purpose_is_the_same_in_plan_list_and_form() -> None:
     text = purpose("overlay")
-    # THEN list, form and plan say it in the same words
     assert driver_fact("overlay").summary.lower() == text.lower()
     assert _text(SPEC.fields["driver"].below(_form(NETWORK="n", driver="overlay").view)) == text
     request = parse_line("network create --driver overlay n")
     assert isinstance(request, NetworkCreate)
-    story = plan.create(request, _snapshot(), None)
-    assert story is not None
-    assert story.main[0] == f"overlay: {text}."
+    summary = plan.create(request, _snapshot(), None)
+    assert summary is not None
+    assert summary.main[0] == f"overlay: {text}."
     # AND every driver that there is fits its row
     assert {fact.name for fact in DRIVERS} == set(PURPOSES)
     assert all(len(purpose(fact.name)) <= 56 for fact in DRIVERS)
@@ -283,7 +281,7 @@ def test_a_subnet_is_not_approved_where_no_routes_were_read() -> None:
     form.load(Gathered())
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert _text(SPEC.fields["subnet"].verdict(form.view)) == "253 addresses"
-    form.load(Gathered(extra=KnownRoutes((), (("m1", "not asked: reached over the network"),), NOW)))
+    form.load(Gathered(extra=KnownRoutes((), (("m1", "not checked: reached over the network"),), NOW)))
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert SPEC.fields["subnet"].verdict(form.view) is None
-    assert "not checked against any node's routes. m1: not asked" in str(form.view.errors("subnet"))
+    assert "Not checked against any node's routes. m1: not checked" in str(form.view.errors("subnet"))

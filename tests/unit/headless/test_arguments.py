@@ -1,4 +1,4 @@
-"""Sub-commands on the command line: what they take, where, and what they refuse."""
+"""Parsing of sub-commands: accepted options, their position, and usage errors."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ from tui.headless import arguments
 from tui.headless.arguments import Arguments
 
 
-def parse(*words: str) -> tuple[cli.StartOptions, Arguments]:
-    options = cli.parse(list(words))
+def parse(*argv: str) -> tuple[cli.StartOptions, Arguments]:
+    options = cli.parse(list(argv))
     return options, arguments.parse(options)
 
 
-def test_global_options_stand_before_and_behind_the_name() -> None:
+def test_global_options_work_before_and_after_the_command() -> None:
     # WHEN the engine is named on either side, THEN it is the same
     assert parse("-H", "unix:///a", "ps")[0].host == parse("ps", "-H", "unix:///a")[0].host == "unix:///a"
     assert parse("ps", "--context=prod")[0].context == "prod"
 
 
 @pytest.mark.parametrize(
-    "words",
+    "argv",
     [
         ["exec", "-itu", "root", "web", "ls", "-l"],
         ["exec", "web", "-it", "--user=root", "--", "ls", "-l"],
@@ -32,42 +32,42 @@ def test_global_options_stand_before_and_behind_the_name() -> None:
         ["exec", "-it", "-u=root", "--", "web", "ls", "-l"],
     ],
 )
-def test_exec_is_written_as_with_docker_or_with_dashes(words: list[str]) -> None:
-    # WHEN one command is written in its ways
-    _, given = parse(*words)
+def test_exec_accepts_docker_syntax_and_double_dash(argv: list[str]) -> None:
+    # WHEN one command is written in different forms
+    _, args = parse(*argv)
     # THEN each means the same
-    assert (given.target, given.positionals, given.user) == ("web", ("ls", "-l"), "root")
-    assert given.interactive
-    assert given.tty
+    assert (args.target, args.positionals, args.user) == ("web", ("ls", "-l"), "root")
+    assert args.interactive
+    assert args.tty
 
 
-def test_environment_and_filters_add_up() -> None:
-    # WHEN an option that may be repeated is
+def test_repeated_env_and_filter_options_accumulate() -> None:
+    # WHEN an option is repeated
     assert parse("exec", "web", "-e", "A=1", "--env=B=2", "--", "env")[1].env == ("A=1", "B=2")
-    # THEN all of it counts
+    # THEN all values count
     assert parse("ps", "-f", "web", "--filter", "node=worker-1")[1].filter == "web node=worker-1"
 
 
-def test_what_follows_the_command_is_the_commands() -> None:
+def test_options_after_double_dash_are_passed_through() -> None:
     # WHEN a command has options that we have as well
-    _, given = parse("exec", "web", "--", "tool", "--json", "-H", "x", "--")
-    # THEN they are left alone
-    assert given.positionals == ("tool", "--json", "-H", "x", "--")
-    assert not given.json
+    _, args = parse("exec", "web", "--", "tool", "--json", "-H", "x", "--")
+    # THEN they are not parsed
+    assert args.positionals == ("tool", "--json", "-H", "x", "--")
+    assert not args.json
 
 
 @pytest.mark.parametrize(
-    ("words", "sentence"),
+    ("argv", "message"),
     [
-        (["ps", "--colour"], "there is no option --colour; dnet-tui ps --help"),
+        (["ps", "--colour"], "unknown option --colour; see dnet-tui ps --help"),
         (["ps", "web"], "ps takes no argument web; use --filter web"),
         (["ps", "--json=1"], "--json takes no value"),
         (["ps", "--filter"], "--filter needs a value"),
         (["ps", "--timeout", "soon"], "--timeout takes a time"),
         (["ps", "--timeout", "0"], "cannot be 0"),
-        (["--view", "nodes", "ps"], "--view is for the screen"),
-        (["ps", "--theme", "dark"], "there is no option --theme"),
-        (["ps", "--demo", "-H", "unix:///a"], "cluster of its own"),
+        (["--view", "nodes", "ps"], "--view applies to the interactive UI"),
+        (["ps", "--theme", "dark"], "unknown option --theme"),
+        (["ps", "--demo", "-H", "unix:///a"], "uses its own cluster"),
         (["exec"], "exec needs the name"),
         (["exec", "-iz", "web"], "unknown option -z in -iz"),
         (["exec", "web", "--json", "--", "id"], "--json needs --all"),
@@ -77,20 +77,20 @@ def test_what_follows_the_command_is_the_commands() -> None:
         (["exec", "--allow-helper", "web", "--", "id"], "--allow-helper needs --tools"),
     ],
 )
-def test_what_makes_no_sense_is_refused_in_a_sentence(words: list[str], sentence: str) -> None:
-    # WHEN it is parsed, THEN the sentence says what would be right
+def test_invalid_arguments_raise_usage_error(argv: list[str], message: str) -> None:
+    # WHEN it is parsed THEN the message explains the correct usage
     with pytest.raises(cli.UsageError) as refused:
-        parse(*words)
-    assert sentence in str(refused.value)
+        parse(*argv)
+    assert message in str(refused.value)
 
 
 @pytest.mark.parametrize(
-    ("text", "wanted"),
+    ("text", "expected"),
     [("90s", 910.0), ("10m", 400.0), ("1m30s", 910.0), ("5", 995.0), ("1700000000", 1.7e9)],
 )
-def test_since_is_a_span_or_a_moment(text: str, wanted: float) -> None:
-    # WHEN a time is read at second 1,000, THEN it is so long before, or that moment
-    assert arguments.since(text, 1000.0) == wanted
+def test_since_accepts_duration_or_timestamp(text: str, expected: float) -> None:
+    # WHEN parsed at second 1,000 THEN a duration counts back from then, and a timestamp is absolute
+    assert arguments.since(text, 1000.0) == expected
 
 
 def test_since_takes_dates_with_a_zone() -> None:
@@ -100,8 +100,8 @@ def test_since_takes_dates_with_a_zone() -> None:
 
 
 @pytest.mark.parametrize("command", [name for name, _ in cli.COMMANDS])
-def test_each_command_has_help_that_names_all_its_options(command: str) -> None:
-    # WHEN help is asked for behind the name
+def test_command_help_lists_all_options(command: str) -> None:
+    # WHEN --help follows the command
     done = subprocess.run([sys.executable, "-m", "tui", command, "--help"], capture_output=True, text=True, timeout=60)
     # THEN all options are there, the shared ones as well, within a terminal's width
     assert (done.returncode, done.stderr) == (0, "")
@@ -111,6 +111,6 @@ def test_each_command_has_help_that_names_all_its_options(command: str) -> None:
     assert max(map(len, done.stdout.splitlines())) <= 110
 
 
-def test_the_program_s_help_names_all_commands() -> None:
+def test_main_help_lists_all_commands() -> None:
     assert all(f"  {name} " in cli.help_text() for name, _ in cli.COMMANDS)
     assert set(arguments.OPTIONS) == {name for name, _ in cli.COMMANDS}

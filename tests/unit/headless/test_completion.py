@@ -33,18 +33,18 @@ def _on_the_engine(engine: str, monkeypatch: pytest.MonkeyPatch, _private_folder
     monkeypatch.setattr(completion, "_TIMEOUT", 60.0)
 
 
-def words(line: str) -> list[str]:
+def candidates(line: str) -> list[str]:
     return [word for word, _ in completion.completions(f"dnet-tui {line}")]
 
 
 @pytest.mark.parametrize("command", list(arguments.OPTIONS))
 def test_every_option_of_a_command_is_offered(command: str) -> None:
-    assert command in words("")
-    assert set(words(f"{command} -")) == {row[0] for row in arguments.OPTIONS[command]} | cli.SHARED - {"--scene"}
+    assert command in candidates("")
+    assert set(candidates(f"{command} -")) == {row[0] for row in arguments.OPTIONS[command]} | cli.SHARED - {"--scene"}
 
 
 @pytest.mark.parametrize(
-    ("line", "wanted"),
+    ("line", "expected"),
     [
         ("--rea", ["--readonly"]),
         ("--sc", []),
@@ -89,30 +89,30 @@ def test_every_option_of_a_command_is_offered(command: str) -> None:
         ("nothing ", []),
     ],
 )
-def test_lines(line: str, wanted: list[str]) -> None:
-    assert words(line) == wanted
+def test_completions_for_command_lines(line: str, expected: list[str]) -> None:
+    assert candidates(line) == expected
 
 
-def test_an_engine_on_the_network_is_not_asked() -> None:
+def test_remote_engine_is_not_contacted() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.setblocking(False)
         for scheme in ("tcp", "ssh"):
-            assert words(f"-H {scheme}://127.0.0.1:{server.getsockname()[1]} exec ") == []
+            assert candidates(f"-H {scheme}://127.0.0.1:{server.getsockname()[1]} exec ") == []
         with pytest.raises(BlockingIOError):
             server.accept()
 
 
-def test_a_name_that_a_shell_would_obey_is_not_offered(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_names_with_shell_metacharacters_are_not_offered(monkeypatch: pytest.MonkeyPatch) -> None:
     names = ["a$(id)", "a b", "a\n", "a\x1b[2J", "a;b", "a*", "a.b-c"]
-    monkeypatch.setattr(completion._Line, "_names", lambda *_: [(name, "") for name in names])
-    assert words("exec a") == ["a.b-c"]
+    monkeypatch.setattr(completion._TypedCommand, "_names", lambda *_: [(name, "") for name in names])
+    assert candidates("exec a") == ["a.b-c"]
 
 
 @given(
     st.lists(st.sampled_from(["exec", "do", "cp", "man", "--", "-", "-u", "-v", "--node=", "'", "\\", "é", " ", ""]))
 )
-def test_no_line_is_an_error(parts: list[str]) -> None:
-    assert all(word == word.strip() for word in words(" ".join(["--demo", *parts])))
+def test_completion_never_raises(parts: list[str]) -> None:
+    assert all(word == word.strip() for word in candidates(" ".join(["--demo", *parts])))
 
 
 _SHELLS = {
@@ -130,7 +130,8 @@ def test_tab_in_a_real_shell(shell: str, tmp_path: Path) -> None:
     (tmp_path / "one.log").touch()
     # A busy machine must not run into the engine's time limit.
     start = (
-        "import sys; from tui import cli; from tui.headless import completion as c; c._LIMIT = 60; sys.exit(cli.main())"
+        "import sys; from tui import cli; from tui.headless import completion as c; c._TIMEOUT = 60; "
+        "sys.exit(cli.main())"
     )
     (tmp_path / "dnet-tui").write_text(f"#!/bin/sh\nexec {sys.executable} -c '{start}' \"$@\"\n")
     (tmp_path / "dnet-tui").chmod(0o755)

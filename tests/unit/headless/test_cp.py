@@ -1,4 +1,4 @@
-"""``cp`` lines, and copies with the simulated engine."""
+"""Parsing of ``cp`` arguments, and copies against the simulated engine."""
 
 from __future__ import annotations
 
@@ -36,83 +36,81 @@ from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 
 
-def test_places_are_read_as_docker_reads_them() -> None:
+def test_paths_are_parsed_like_docker_cp() -> None:
     assert parse_copy(["web:/etc/x", "."]) == CopyLine("web", "/etc/x", ".", into=False)
     assert parse_copy(["./a:b", "web:tmp"]) == CopyLine("web", "/tmp", "./a:b", into=True)
     assert parse_copy(["-aL", "a/.", "web:/b/"]) == CopyLine("web", "/b/", "a/.", True, True, True)
     assert parse_copy(["--follow-link", "--", "-x", "web:/"]) == CopyLine("web", "/", "-x", True, follow_link=True)
 
 
-def test_the_journal_keeps_what_an_ending_means() -> None:
+def test_absolute_path_keeps_trailing_slash_and_dot() -> None:
     assert [absolute(path) for path in ("/a/.", "/a/./", "/a/", "/a/../b", "/")] == ["/a/.", "/a/.", "/a/", "/b", "/"]
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("argv", "message"),
     [
         ([], "needs a source and a target"),
         (["a", "b"], "both are on this machine"),
         (["a:b", "b:c"], "both are on containers"),
-        (["-", "web:/"], "copies no streams"),
-        (["-r", "x", "web:/"], "takes no -r"),
+        (["-", "web:/"], "does not support streams"),
+        (["-r", "x", "web:/"], "does not support -r"),
         (["", "web:/"], "a path is empty"),
         ([":/x", "."], "no container before the colon"),
     ],
 )
-def test_what_makes_no_sense_is_refused(words: list[str], said: str) -> None:
-    with pytest.raises(ValueError, match=said):
-        parse_copy(words)
+def test_invalid_arguments_are_refused(argv: list[str], message: str) -> None:
+    with pytest.raises(ValueError, match=message):
+        parse_copy(argv)
 
 
 @contextlib.asynccontextmanager
 async def connected(*, readonly: bool = False, production: bool = False) -> AsyncIterator[ConnectedCluster]:
     async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER, Kind.NODE, Kind.SERVICE) as cluster:
-        made: EngineCluster = cluster
-        yield ConnectedCluster(made, "demo", readonly, production, demo=True)
+        engine_cluster: EngineCluster = cluster
+        yield ConnectedCluster(engine_cluster, "demo", readonly, production, demo=True)
 
 
-async def test_a_file_goes_there_and_back(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_file_round_trip(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     source = tmp_path / "in"
     source.write_bytes(bytes(range(256)) * 100)
     async with connected() as connection:
         assert await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/there"))) == 0
         assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
-        # THEN an image without any shell takes and gives files too
+        # THEN it also works for an image without a shell
         assert await cp.run(connection, Arguments("cp", positionals=(str(source), "cert-watcher:/there"))) == 0
-        with pytest.raises(BackendError, match="There is no /nosuch in the container"):
+        with pytest.raises(BackendError, match="/nosuch does not exist in the container"):
             await cp.run(connection, Arguments("cp", positionals=("toolbox:/nosuch", str(tmp_path))))
     assert (tmp_path / "out").read_bytes() == source.read_bytes()
     assert "25 KiB copied to toolbox:/tmp/there" in capsys.readouterr().err
 
 
-async def no_such_file(_: object, program: str, *words: str) -> tuple[int, bytes, str]:
-    return (1, b"", f"mv: cannot stat '{words[1]}': No such file or directory") if program == "mv" else (0, b"", "")
+async def no_such_file(_: object, program: str, *argv: str) -> tuple[int, bytes, str]:
+    return (1, b"", f"mv: cannot stat '{argv[1]}': No such file or directory") if program == "mv" else (0, b"", "")
 
 
-async def test_a_container_that_was_removed_is_told_as_such() -> None:
+async def test_removed_container_is_reported() -> None:
     async with connected() as connection:
         cluster = connection.cluster
-        box = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
-        old = await read_content(cluster, box, "/etc/hostname")
-        engine = await cluster.engine_at(box.node_id)
-        await engine.call("DELETE", f"/containers/{box.id}?force=true")
-        with pytest.raises(NotFound, match=r"^The container is gone\.$"):
-            await write_content(cluster, box, old, b"new")
+        container = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
+        old = await read_content(cluster, container, "/etc/hostname")
+        engine = await cluster.engine_at(container.node_id)
+        await engine.call("DELETE", f"/containers/{container.id}?force=true")
+        with pytest.raises(NotFound, match=r"^The container no longer exists\.$"):
+            await write_content(cluster, container, old, b"new")
 
 
-async def test_a_way_over_a_missing_folder_is_shortened_as_docker_does(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_path_through_missing_directory_is_normalized(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     source = tmp_path / "in"
     source.write_text("x")
-    # GIVEN programs that go through each folder, as real ones do
-    monkeypatch.setattr(ShellState, "path", lambda _, given: given)
+    # GIVEN programs that resolve each path component, as real ones do
+    monkeypatch.setattr(ShellState, "path", lambda _, args: args)
     async with connected() as connection:
         assert await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/nosuch/../there"))) == 0
         assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
-        # WHEN the container has mounted something over the folder by itself THEN that is no success
+        # WHEN the container has its own mount over the directory THEN the copy fails
         monkeypatch.setattr(ContainerFiles, "run", no_such_file)
-        with pytest.raises(BackendError, match=r"has mounted something over /tmp.* Nothing was copied\.$"):
+        with pytest.raises(BackendError, match=r"mount made inside the container hides /tmp.* Nothing was copied\.$"):
             await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/a b")))
         # WHEN a folder is known to be in memory THEN the hint is a line that works
         with pytest.raises(BackendError, match="/dev is kept in memory") as caught:
@@ -121,12 +119,12 @@ async def test_a_way_over_a_missing_folder_is_shortened_as_docker_does(
 
 
 async def text_of(connection: ConnectedCluster, name: str, path: str) -> bytes:
-    box = next(c for c in connection.cluster.snapshot.containers.values() if c.name == name)
-    return (await read_content(connection.cluster, box, path)).data
+    container = next(c for c in connection.cluster.snapshot.containers.values() if c.name == name)
+    return (await read_content(connection.cluster, container, path)).data
 
 
 @pytest.mark.parametrize("name", ["toolbox", "cert-watcher"])
-async def test_a_cancelled_copy_leaves_nothing_with_or_without_programs(
+async def test_cancelled_copy_leaves_nothing_behind(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], name: str
 ) -> None:
     (tmp_path / "in").write_text("x")
@@ -141,23 +139,23 @@ async def test_a_cancelled_copy_leaves_nothing_with_or_without_programs(
         monkeypatch.setattr(SdkEngine, "write_files", cancelled)
         with pytest.raises(asyncio.CancelledError):
             await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
-        assert capsys.readouterr().err == "dnet-tui: cancelled. Nothing of it is left.\n"
+        assert capsys.readouterr().err == "dnet-tui: cancelled. No partial copy remains.\n"
         await cp.run(connection, Arguments("cp", positionals=(f"{name}:/etc", str(tmp_path))))
     assert (tmp_path / "etc" / "passwd").read_bytes() == old
     assert not list((tmp_path / "etc").glob(".*"))
 
 
-async def test_a_lost_connection_names_what_may_be_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_lost_connection_reports_staging_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "in").write_text("x")
     async with connected() as connection:
         monkeypatch.setattr(SdkEngine, "write_files", AsyncMock(side_effect=Disconnected("It was lost.")))
         monkeypatch.setattr(ContainerFiles, "run", AsyncMock(side_effect=Disconnected("It was lost.")))
-        with pytest.raises(Disconnected, match=r"Nothing was copied\. .* may be left .*: /tmp/\.f\.\w+\.dnet-part\.$"):
+        with pytest.raises(Disconnected, match=r"Nothing was copied\. .* may remain .*: /tmp/\.f\.\w+\.dnet-part\.$"):
             await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), "toolbox:/tmp/f")))
 
 
 @pytest.mark.parametrize("failing", ["the trial link", "the link"])
-async def test_a_failure_after_staging_says_what_may_be_lost(
+async def test_failure_after_staging_reports_possible_loss(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, failing: str
 ) -> None:
     (tmp_path / "in").write_text("new")
@@ -171,10 +169,10 @@ async def test_a_failure_after_staging_says_what_may_be_lost(
     monkeypatch.setattr(SdkEngine, "write_files", refusing)
     async with connected() as connection:
         cluster, name = connection.cluster, "cert-watcher"
-        box = next(c for c in cluster.snapshot.containers.values() if c.name == name)
+        container = next(c for c in cluster.snapshot.containers.values() if c.name == name)
         old = await text_of(connection, name, "/etc/passwd")
         with pytest.raises(BackendError) as caught:
-            await copy_in(cluster, box, str(tmp_path / "in"), "/etc/passwd", CopyProgress())
+            await copy_in(cluster, container, str(tmp_path / "in"), "/etc/passwd", CopyProgress())
         assert await text_of(connection, name, "/etc/passwd") == old
         if failing == "the link":
             # THEN the complete copy is not removed
@@ -189,9 +187,7 @@ async def test_a_failure_after_staging_says_what_may_be_lost(
         assert await text_of(connection, name, "/etc/passwd") == b"new"
 
 
-async def test_a_link_that_collides_with_another_copy_is_made_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_colliding_link_is_retried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "in").write_text("new")
     write, calls = SdkEngine.write_files, itertools.count(1)
 
@@ -206,50 +202,46 @@ async def test_a_link_that_collides_with_another_copy_is_made_again(
         assert await text_of(connection, "cert-watcher", "/etc/passwd") == b"new"
 
 
-async def test_production_overwrites_only_with_the_name(tmp_path: Path) -> None:
+async def test_production_overwrite_requires_confirm(tmp_path: Path) -> None:
     source = tmp_path / "f"
     source.write_text("first")
     async with connected(production=True) as connection:
         # GIVEN a new file, which needs no confirmation
         await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp")))
         source.write_text("second")
-        for words in ((str(source), "toolbox:/tmp"), (f"{tmp_path}/.", "toolbox:/tmp")):
-            for given in (Arguments("cp"), Arguments("cp", yes=True), Arguments("cp", confirm="other")):
-                with pytest.raises(UsageError, match=r"--confirm (has to be )?toolbox"):
-                    await cp.run(connection, replace(given, positionals=words))
+        for argv in ((str(source), "toolbox:/tmp"), (f"{tmp_path}/.", "toolbox:/tmp")):
+            for args in (Arguments("cp"), Arguments("cp", yes=True), Arguments("cp", confirm="other")):
+                with pytest.raises(UsageError, match=r"--confirm (must be )?toolbox"):
+                    await cp.run(connection, replace(args, positionals=argv))
         assert await text_of(connection, "toolbox", "/tmp/f") == b"first"
         await cp.run(connection, Arguments("cp", confirm="toolbox", positionals=(str(source), "toolbox:/tmp")))
         assert await text_of(connection, "toolbox", "/tmp/f") == b"second"
 
 
 @pytest.mark.parametrize("source", ["toolbox:/etc/hostname", "toolbox:/etc/."])
-async def test_production_overwrites_local_files_only_with_the_name(tmp_path: Path, source: str) -> None:
+async def test_production_local_overwrite_requires_confirm(tmp_path: Path, source: str) -> None:
     (tmp_path / "hostname").write_text("precious")
-    given = Arguments("cp", positionals=(source, str(tmp_path)))
+    args = Arguments("cp", positionals=(source, str(tmp_path)))
     async with connected(production=True) as connection:
         with pytest.raises(UsageError, match=r"overwrites \S+/hostname on this machine.* --confirm toolbox"):
-            await cp.run(connection, given)
+            await cp.run(connection, args)
         assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"hostname": "precious"}
-        await cp.run(connection, replace(given, confirm="toolbox"))
+        await cp.run(connection, replace(args, confirm="toolbox"))
         assert (tmp_path / "hostname").read_bytes() == await text_of(connection, "toolbox", "/etc/hostname")
 
 
 @pytest.mark.parametrize("source", ["toolbox:/etc/hostname", "toolbox:/etc/."])
-async def test_a_local_file_that_gets_another_mode_is_named(
-    tmp_path: Path, source: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+async def test_local_mode_change_is_reported(tmp_path: Path, source: str, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "hostname").touch(0o600)
-    given = Arguments("cp", positionals=(source, str(tmp_path)))
+    args = Arguments("cp", positionals=(source, str(tmp_path)))
     async with connected(production=True) as connection:
         with pytest.raises(UsageError, match=r"hostname will have mode 0644 \(was 0600\)"):
-            await cp.run(connection, given)
-        await cp.run(connection, replace(given, confirm="toolbox"))
+            await cp.run(connection, args)
+        await cp.run(connection, replace(args, confirm="toolbox"))
     assert "hostname now has mode 0644 (was 0600)" in capsys.readouterr().err
 
 
-async def test_a_copy_is_done_although_its_end_cannot_be_journaled(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_copy_succeeds_when_journal_write_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "f").write_text("new")
     monkeypatch.setattr(Journal, "append", Mock(side_effect=[None, OSError("No space left on device")]))
     async with connected() as connection:
@@ -257,8 +249,10 @@ async def test_a_copy_is_done_although_its_end_cannot_be_journaled(
     assert Journal.append.call_count == 2
 
 
-@pytest.mark.parametrize(("pause", "error"), [(0, "wrote more than 16 MiB"), (60, "did not end within")])
-async def test_programs_of_the_image_are_limited(monkeypatch: pytest.MonkeyPatch, pause: int, error: str) -> None:
+@pytest.mark.parametrize(("pause", "error"), [(0, "wrote more than 16 MiB"), (60, "did not finish within")])
+async def test_container_commands_have_size_and_time_limits(
+    monkeypatch: pytest.MonkeyPatch, pause: int, error: str
+) -> None:
     async def read_stream(_: object) -> tuple[str, bytes]:
         await asyncio.sleep(pause)
         return "stdout", bytes(1 << 20)
@@ -266,11 +260,11 @@ async def test_programs_of_the_image_are_limited(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(HijackedExec, "read_stream", read_stream)
     monkeypatch.setattr("backends.files.access._RUN_TIMEOUT", 0.05 if pause else 60)
     async with connected() as connection:
-        box = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
+        container = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
         with pytest.raises(BackendError, match=error):
-            await (await ContainerFiles.open(connection.cluster, box)).run("find", "/")
+            await (await ContainerFiles.open(connection.cluster, container)).run("find", "/")
         # THEN a folder is still listed, from its archive
-        assert "passwd" in {entry.name for entry in (await list_folder(connection.cluster, box, "/etc")).entries}
+        assert "passwd" in {entry.name for entry in (await list_folder(connection.cluster, container, "/etc")).entries}
 
 
 async def test_a_readonly_session_copies_out_only(tmp_path: Path) -> None:
@@ -280,7 +274,7 @@ async def test_a_readonly_session_copies_out_only(tmp_path: Path) -> None:
             await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "hostname"), "toolbox:/tmp")))
 
 
-def test_a_copy_in_the_journal_is_told_by_its_line() -> None:
+def test_cp_arguments_are_extracted_from_journal_line() -> None:
     assert cp_arguments("docker -H ssh://worker-1 cp './a b' web:/x") == "'./a b' web:/x"
     assert cp_arguments("docker cp a web:/x") == "a web:/x"
     assert cp_arguments("docker service scale cp=3") == ""

@@ -1,4 +1,4 @@
-"""exec: bytes, streams and exit codes, on sessions that do what a test wants."""
+"""``exec``: bytes, streams and exit codes, with scripted sessions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tui.headless.pipes import ThreadedReader, ThreadedWriter
 
 
 @dataclass
-class Ran:
+class StubSession:
     """A command's session: what it will write, and the code it ends with."""
 
     out: bytes = b""
@@ -58,10 +58,11 @@ class Ran:
 class Swarm:
     """The part of a cluster that exec needs: one manager, one service."""
 
-    def __init__(self, containers: dict[str, Ran | BackendError]) -> None:
+    def __init__(self, containers: dict[str, StubSession | BackendError]) -> None:
         self.sessions = containers
         self.requests: list[ExecRequest] = []
         labels = {"com.docker.swarm.service.id": "s1", "com.docker.swarm.service.name": "web"}
+        self.nodes = None
         self.snapshot = Snapshot(
             link=Link(endpoint="unix://x", state=LinkState.LIVE),
             engine=EngineInfo(
@@ -89,34 +90,34 @@ class Swarm:
 
     async def exec(self, key: Key, request: ExecRequest) -> ExecSession:
         self.requests.append(request)
-        found = self.sessions[key.id]
-        if isinstance(found, BackendError):
-            raise found
-        return found
+        session_or_error = self.sessions[key.id]
+        if isinstance(session_or_error, BackendError):
+            raise session_or_error
+        return session_or_error
 
 
-def wanted(**more: object) -> Arguments:
+def exec_args(**more: object) -> Arguments:
     return Arguments("exec", target="web", positionals=("x",), **more)  # type: ignore[arg-type]
 
 
 async def test_all_bytes_pass_and_streams_stay_apart(capfdbinary: pytest.CaptureFixture[bytes]) -> None:
     # GIVEN a command that writes every byte there is
     every = bytes(range(256)) * 64
-    session = Ran(every, err=every[::-1], code=9)
+    session = StubSession(every, err=every[::-1], code=9)
     # WHEN it is run
-    code = await exec.run(Swarm({"web.1": session}).cluster, wanted())
+    code = await exec.run(Swarm({"web.1": session}).cluster, exec_args())
     # THEN they come out as they are, each on its own stream
-    said = capfdbinary.readouterr()
-    assert (code, said.out, said.err) == (9, every, every[::-1])
+    captured = capfdbinary.readouterr()
+    assert (code, captured.out, captured.err) == (9, every, every[::-1])
     assert session.closed
 
 
-async def test_environment_is_ours_where_only_a_name_is_given(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_env_without_value_is_inherited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LANG", "C.UTF-8")
     monkeypatch.delenv("NOPE", raising=False)
-    swarm = Swarm({"web.1": Ran()})
+    swarm = Swarm({"web.1": StubSession()})
     # WHEN variables are given with and without values
-    await exec.run(swarm.cluster, wanted(env=("A=1", "LANG", "NOPE"), user="u", workdir="/w", privileged=True))
+    await exec.run(swarm.cluster, exec_args(env=("A=1", "LANG", "NOPE"), user="u", workdir="/w", privileged=True))
     # THEN the engine gets them as docker exec sends them
     (request,) = swarm.requests
     assert request.env == ("A=1", "LANG=C.UTF-8", "NOPE")
@@ -134,19 +135,19 @@ async def test_environment_is_ours_where_only_a_name_is_given(monkeypatch: pytes
         (Disconnected("permission denied"), 1),
     ],
 )
-async def test_a_command_that_does_not_start_has_the_shells_codes(
+async def test_start_failure_uses_shell_exit_codes(
     error: BackendError, code: int, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    assert await exec.run(Swarm({"web.1": error}).cluster, wanted()) == code
+    assert await exec.run(Swarm({"web.1": error}).cluster, exec_args()) == code
     assert capfd.readouterr().err == f"dnet-tui: {error}\n"
 
 
 async def test_env_without_a_name_is_refused() -> None:
     with pytest.raises(UsageError, match="-e takes NAME=VALUE"):
-        await exec.run(Swarm({"web.1": Ran()}).cluster, wanted(env=("=x",)))
+        await exec.run(Swarm({"web.1": StubSession()}).cluster, exec_args(env=("=x",)))
 
 
-async def test_a_pipe_that_nobody_reads_is_told() -> None:
+async def test_closed_pipe_raises_broken_pipe() -> None:
     # GIVEN a pipe whose reader has gone
     source, sink = os.pipe()
     os.close(source)
@@ -158,8 +159,8 @@ async def test_a_pipe_that_nobody_reads_is_told() -> None:
     os.close(sink)
 
 
-async def test_more_than_a_pipe_holds_goes_through_a_descriptor_that_does_not_block() -> None:
-    # GIVEN a pipe that somebody else made non-blocking
+async def test_large_write_to_non_blocking_pipe() -> None:
+    # GIVEN a pipe that another process made non-blocking
     source, sink = os.pipe()
     os.set_blocking(sink, False)
     inlet, outlet = ThreadedReader(source), ThreadedWriter(sink)
@@ -181,12 +182,12 @@ async def test_more_than_a_pipe_holds_goes_through_a_descriptor_that_does_not_bl
     os.close(source)
 
 
-async def test_output_that_ends_without_an_exit_code_is_a_lost_connection() -> None:
-    # GIVEN a command whose connection is cut in its middle: its output ends, and the engine cannot be asked
-    class Cut(Ran):
+async def test_missing_exit_code_means_lost_connection() -> None:
+    # GIVEN a connection that drops mid-command: the output ends, and the exit code cannot be queried
+    class Cut(StubSession):
         async def wait(self) -> int:
             raise Unreachable("The connection to the engine ended during GET /exec/e0/json.")
 
-    # WHEN it is run THEN it is said which connection was lost, and that the command may go on
+    # WHEN it is run THEN the error names the connection, and warns that the command may still be running
     with pytest.raises(Disconnected, match=r"The connection to web\.1 on mgr was lost: x may still be running there"):
-        await exec.run(Swarm({"web.1": Cut(b"half")}).cluster, wanted())
+        await exec.run(Swarm({"web.1": Cut(b"half")}).cluster, exec_args())

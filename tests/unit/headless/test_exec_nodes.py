@@ -11,7 +11,7 @@ from backends.api import Cluster, Completed
 from backends.cluster import EngineCluster
 from backends.errors import Unreachable
 from backends.model import Kind, Node
-from tests.unit.cluster.scripted import NODE, HandClock, ScriptedEngine, populate
+from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, populate
 from tui import cli
 from tui.cli import UsageError
 from tui.headless import arguments, exec_nodes
@@ -20,20 +20,20 @@ from tui.headless.plain import Style
 
 
 class Machines:
-    """The machines of a swarm that say what a test wants."""
+    """Swarm nodes with scripted command results."""
 
     over_ssh = True
     local = False
 
-    def __init__(self, said: dict[str, Completed | Exception]) -> None:
-        self.said, self.lines = said, list[str]()
+    def __init__(self, results: dict[str, Completed | Exception]) -> None:
+        self.results, self.lines = results, list[str]()
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Completed:
         self.lines.append(command)
-        said = self.said[node_id]
-        if isinstance(said, Exception):
-            raise said
-        return said
+        result = self.results[node_id]
+        if isinstance(result, Exception):
+            raise result
+        return result
 
 
 class Swarm(EngineCluster):
@@ -46,45 +46,49 @@ class Swarm(EngineCluster):
         return self.machines
 
 
-async def ran(said: dict[str, Completed | Exception], given: Arguments) -> tuple[int, Machines]:
-    clock = HandClock()
+async def run_on_nodes(results: dict[str, Completed | Exception], args: Arguments) -> tuple[int, Machines]:
+    clock = ManualClock()
     engine = ScriptedEngine(clock)
     populate(engine)
     engine.drop(*[node.key for node in engine.objects[Kind.NODE].values()])  # type: ignore[attr-defined]
     engine.put(*(Node(id=name, hostname=name) for name in (NODE, "w1", "w2")))
     cluster = Swarm(engine, clock=clock)
-    cluster.machines = Machines(said)
+    cluster.machines = Machines(results)
     await cluster.start()
     try:
         await clock.advance(1.0)
-        return await exec_nodes.run(cast(Cluster, cluster), given, Style()), cluster.machines
+        return await exec_nodes.run(cast(Cluster, cluster), args, Style()), cluster.machines
     finally:
         await cluster.aclose()
 
 
-def fine(out: bytes, status: int = 0) -> Completed:
+def completed(out: bytes, status: int = 0) -> Completed:
     return Completed(status, out, b"")
 
 
-async def test_equal_answers_are_told_once_and_who_was_not_asked_is_named(capfd: pytest.CaptureFixture[str]) -> None:
-    # GIVEN two machines that say the same, and one that is not reached
-    said: dict[str, Completed | Exception] = {
-        NODE: fine(b"6.1\n"),
-        "w1": fine(b"6.1\n"),
+async def test_equal_output_is_grouped_and_unreachable_nodes_reported(capfd: pytest.CaptureFixture[str]) -> None:
+    # GIVEN two nodes with the same output, and an unreachable one
+    results: dict[str, Completed | Exception] = {
+        NODE: completed(b"6.1\n"),
+        "w1": completed(b"6.1\n"),
         "w2": Unreachable("No route."),
     }
     # WHEN a command is run on all
-    code, asked = await ran(said, Arguments("exec", nodes=True, positionals=("uname", "-r")))
-    # THEN both are told together, the third with its reason
+    code, machines = await run_on_nodes(results, Arguments("exec", nodes=True, positionals=("uname", "-r")))
+    # THEN the two are grouped, and the third is reported with its reason
     out, err = capfd.readouterr()
     assert out == f"{NODE}, w1  exit 0\n  6.1\n"
-    assert err == "dnet-tui: w2 could not be asked: No route.\n"
-    assert (code, set(asked.lines)) == (3, {"uname -r"})
+    assert err == "dnet-tui: w2 could not be queried: No route.\n"
+    assert (code, set(machines.lines)) == (3, {"uname -r"})
 
 
-async def test_the_worst_code_wins_and_json_tells_each(capfd: pytest.CaptureFixture[str]) -> None:
-    said: dict[str, Completed | Exception] = {NODE: fine(b"a"), "w1": fine(b"b", 4), "w2": Completed(-1, b"", b"")}
-    code, _ = await ran(said, Arguments("exec", nodes=True, json=True, positionals=("x",)))
+async def test_worst_exit_code_wins_and_json_lists_each_node(capfd: pytest.CaptureFixture[str]) -> None:
+    results: dict[str, Completed | Exception] = {
+        NODE: completed(b"a"),
+        "w1": completed(b"b", 4),
+        "w2": Completed(-1, b"", b""),
+    }
+    code, _ = await run_on_nodes(results, Arguments("exec", nodes=True, json=True, positionals=("x",)))
     rows = {row["name"]: row for row in map(json.loads, capfd.readouterr().out.splitlines())}
     assert code == 4
     assert [rows[name]["exit_code"] for name in (NODE, "w1", "w2")] == [0, 4, None]
@@ -92,25 +96,27 @@ async def test_the_worst_code_wins_and_json_tells_each(capfd: pytest.CaptureFixt
     assert "signal" in rows["w2"]["problem"]
 
 
-async def test_one_node_alone(capfd: pytest.CaptureFixture[str]) -> None:
-    code, asked = await ran({"w1": fine(b"", 7)}, Arguments("exec", nodes=True, node="w1", positionals=("exit 7",)))
-    assert (code, asked.lines) == (7, ["exit 7"])
+async def test_node_option_selects_one_node(capfd: pytest.CaptureFixture[str]) -> None:
+    code, machines = await run_on_nodes(
+        {"w1": completed(b"", 7)}, Arguments("exec", nodes=True, node="w1", positionals=("exit 7",))
+    )
+    assert (code, machines.lines) == (7, ["exit 7"])
 
 
 @pytest.mark.parametrize(
-    ("words", "line"),
+    ("command_args", "line"),
     [
         (("df -h | tail -1",), "df -h | tail -1"),
         (("echo", "a b", "$HOME"), "echo 'a b' '$HOME'"),
         (("uptime",), "uptime"),
     ],
 )
-def test_one_word_is_a_line_and_several_are_arguments(words: tuple[str, ...], line: str) -> None:
-    assert exec_nodes.line_of(words) == line
+def test_single_argument_is_a_shell_line(command_args: tuple[str, ...], line: str) -> None:
+    assert exec_nodes.line_of(command_args) == line
 
 
 @pytest.mark.parametrize(
-    ("given", "words"),
+    ("argv", "command_args"),
     [
         (["--nodes", "--", "uptime"], ("uptime",)),
         (["--nodes", "--", "sh", "-c", "exit 1"], ("sh", "-c", "exit 1")),
@@ -118,12 +124,12 @@ def test_one_word_is_a_line_and_several_are_arguments(words: tuple[str, ...], li
         (["--nodes", "--node", "w1", "--json", "uptime"], ("uptime",)),
     ],
 )
-def test_what_stands_behind_is_the_command(given: list[str], words: tuple[str, ...]) -> None:
-    found = arguments.parse(cli.parse(["exec", *given]))
-    assert (found.nodes, found.target, found.positionals) == (True, "", words)
+def test_trailing_arguments_are_the_command(argv: list[str], command_args: tuple[str, ...]) -> None:
+    args = arguments.parse(cli.parse(["exec", *argv]))
+    assert (args.nodes, args.target, args.positionals) == (True, "", command_args)
 
 
-@pytest.mark.parametrize("given", [["--nodes"], ["--nodes", "-t", "--", "x"], ["--nodes", "-u", "me", "--", "x"]])
-def test_what_makes_no_sense_is_refused(given: list[str]) -> None:
+@pytest.mark.parametrize("argv", [["--nodes"], ["--nodes", "-t", "--", "x"], ["--nodes", "-u", "me", "--", "x"]])
+def test_invalid_arguments_are_refused(argv: list[str]) -> None:
     with pytest.raises(UsageError, match="--nodes"):
-        arguments.parse(cli.parse(["exec", *given]))
+        arguments.parse(cli.parse(["exec", *argv]))

@@ -1,4 +1,4 @@
-"""What lists for scripts refuse."""
+"""Usage errors of the list commands."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from tui.headless.lists import run
     ("command", "text", "part"),
     [("ps", "cpu>1", "cpu"), ("services", "web mem>1k pids>2", "mem and pids"), ("nodes", "!CPU-used>50", "cpu-used")],
 )
-async def test_a_list_that_measures_no_load_names_the_command_that_does(command: str, text: str, part: str) -> None:
-    # WHEN load is compared THEN that is refused before anything is asked: all rows would seem to have none
-    said = f"{command} does not measure {part}; dnet-tui top does, for containers"
-    with pytest.raises(UsageError, match=re.escape(said)):
+async def test_load_filter_is_refused_and_suggests_top(command: str, text: str, part: str) -> None:
+    # WHEN a filter uses load THEN it is refused before any request: all rows would appear idle
+    message = f"{command} does not measure {part}; dnet-tui top does, for containers"
+    with pytest.raises(UsageError, match=re.escape(message)):
         await run(cast(Any, None), Arguments(command, filter=text), cast(Any, None))

@@ -82,7 +82,7 @@ def test_the_requests_are_printed(engine: tuple[Served, Path], line: str, reques
 
 
 @pytest.mark.parametrize(
-    ("line", "told", "marked"),
+    ("line", "expected", "marked"),
     [
         ("docker service create --naem web web:1", "unknown flag: --naem; did you mean --name?", "--naem"),
         (
@@ -95,24 +95,24 @@ def test_the_requests_are_printed(engine: tuple[Served, Path], line: str, reques
         ("docker service update --replicas 2 web", "replicas can only be used with replicated mode", "2"),
     ],
 )
-def test_a_broken_line_ends_with_2(engine: tuple[Served, Path], line: str, told: str, marked: str) -> None:
+def test_invalid_command_exits_with_2(engine: tuple[Served, Path], line: str, expected: str, marked: str) -> None:
     # GIVEN an engine of API 1.45 with a global service
     served, socket = engine
     served.stand_in = stand_in({"api": "1.45", "before": 2})
     # WHEN a broken line is planned
     done = _plan(socket, line)
-    # THEN one sentence tells what is wrong, what is wrong is marked, and nothing is printed
+    # THEN stderr has one message and marks the error, and stdout is empty
     assert (done.returncode, done.stdout) == (2, "")
-    sentence, shown, mark = done.stderr.splitlines()
-    assert sentence.startswith(f"dnet-tui: {told}")
+    message, shown, mark = done.stderr.splitlines()
+    assert message.startswith(f"dnet-tui: {expected}")
     assert shown.strip() == line
-    begin = mark.index("^")
-    assert shown[begin : begin + mark.count("^")] == marked
+    start = mark.index("^")
+    assert shown[start : start + mark.count("^")] == marked
     # and nothing has been changed
     assert all(step["method"] == "GET" for step in served.seen)
 
 
-def test_help_tells_of_each_flag(engine: tuple[Served, Path]) -> None:
+def test_help_lists_each_flag(engine: tuple[Served, Path]) -> None:
     # WHEN the help of a docker command is asked for
     done = _plan(engine[1], "docker network connect --help")
     # THEN its usage and its flags are printed, and nothing is asked of the engine for it
@@ -124,7 +124,7 @@ def test_help_tells_of_each_flag(engine: tuple[Served, Path]) -> None:
     assert '"--help"' in _plan(engine[1], "docker service create web:1 tool --help").stdout
 
 
-def test_files_are_those_of_the_folder(engine: tuple[Served, Path], tmp_path: Path) -> None:
+def test_env_file_is_read(engine: tuple[Served, Path], tmp_path: Path) -> None:
     # GIVEN a file of environment variables
     _, socket = engine
     write_files(tmp_path)
@@ -132,5 +132,5 @@ def test_files_are_those_of_the_folder(engine: tuple[Served, Path], tmp_path: Pa
     done = _plan(socket, f"service create --no-resolve-image --env-file {tmp_path}/ENVFILE -e A=9 web:1")
     # THEN its variables are in the request, and those of the line
     (write,) = json.loads(done.stdout)
-    found = write["body"]["TaskTemplate"]["ContainerSpec"]["Env"]
-    assert sorted(found) == ["A=9", "B=from file", "FROM_ENV=yes"]
+    env = write["body"]["TaskTemplate"]["ContainerSpec"]["Env"]
+    assert sorted(env) == ["A=9", "B=from file", "FROM_ENV=yes"]

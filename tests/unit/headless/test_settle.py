@@ -1,4 +1,4 @@
-"""Completeness of answers, and nodes that are missing in them."""
+"""Waiting for a complete snapshot, and reporting the nodes that are missing from it."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ def link(state: LinkState, problem: str = "") -> Link:
     return Link(endpoint="ssh://x", state=state, problem=problem)
 
 
-def known(**more: object) -> Snapshot:
-    """A manager that has told all, with two more nodes of which one is down."""
+def loaded(**more: object) -> Snapshot:
+    """A fully listed manager with two more nodes, one of them down."""
     membership = SwarmMembership(node_id="n1", state="active", control_available=True)
     base = Snapshot(
         link=link(LinkState.LIVE),
@@ -38,16 +38,15 @@ def known(**more: object) -> Snapshot:
 
 
 @pytest.mark.parametrize("state", [LinkState.UNREACHABLE, LinkState.DENIED])
-def test_an_engine_that_cannot_be_reached_ends_the_wait_at_once(state: LinkState) -> None:
-    # WHEN the engine we were given is not there, THEN there will be no answer, for its reason
+def test_unreachable_engine_fails_at_once(state: LinkState) -> None:
     failed = settle_progress(Snapshot(link=link(state, "No such socket.")), NEED).failed
     assert str(failed) == "No such socket."
 
 
-def test_containers_of_this_node_are_waited_for_although_another_told_its_own() -> None:
+def test_waits_for_local_containers_after_remote_ones() -> None:
     # GIVEN containers listed by another node only
-    snapshot = known(listed_on={(Kind.CONTAINER, "n2"): 1.0}, links={"n2": link(LinkState.LIVE)})
-    # WHEN it is judged, THEN ours are still to come
+    snapshot = loaded(listed_on={(Kind.CONTAINER, "n2"): 1.0}, links={"n2": link(LinkState.LIVE)})
+    # THEN the local ones are still awaited
     assert settle_progress(snapshot, NEED).waiting == ("containers",)
 
 
@@ -61,38 +60,38 @@ def test_containers_of_this_node_are_waited_for_although_another_told_its_own() 
         ({"n2": LinkState.UNREACHABLE, "n3": LinkState.STALE}, (), set()),
     ],
 )
-def test_other_nodes_are_waited_for_while_they_may_still_answer(
+def test_waits_for_nodes_that_may_still_respond(
     links: dict[str, LinkState], listed: tuple[str, ...], pending: set[str]
 ) -> None:
     # GIVEN links to other nodes and what they have listed
     on = {(Kind.CONTAINER, id): 1.0 for id in ("n1", *listed)}
-    snapshot = known(links={id: link(state) for id, state in links.items()}, listed_on=on)
-    # WHEN it is judged, THEN those are waited for that will tell more
+    snapshot = loaded(links={id: link(state) for id, state in links.items()}, listed_on=on)
+    # THEN only nodes with a listing still to come are awaited
     assert settle_progress(snapshot, NEED).pending == pending
     # THEN not where only one node matters, or none but ours
     assert settle_progress(snapshot, replace(NEED, only="n3")).pending == frozenset()
     assert settle_progress(snapshot, replace(NEED, everywhere=False)).pending == frozenset()
 
 
-def test_each_node_that_is_missing_is_named_with_its_reason() -> None:
+def test_skipped_nodes_are_listed_with_reasons() -> None:
     # GIVEN one node that refuses and one that is down without a link
-    snapshot = known(links={"n2": link(LinkState.DENIED, "The login was refused.")})
-    # WHEN the answer is judged, THEN both are missing, each for its own reason
+    snapshot = loaded(links={"n2": link(LinkState.DENIED, "The login was refused.")})
+    # THEN both are skipped, each with its own reason
     assert [(u.node, u.reason) for u in skipped_nodes(snapshot, NEED)] == [
         ("w1", "The login was refused."),
         ("w2", "down"),
     ]
 
 
-def test_of_what_managers_know_only_nodes_that_are_down_are_missing() -> None:
-    assert [(u.node, u.reason) for u in skipped_nodes(known(), SERVICES)] == [
+def test_service_listing_skips_only_down_nodes() -> None:
+    assert [(u.node, u.reason) for u in skipped_nodes(loaded(), SERVICES)] == [
         ("w2", "down; its tasks may have changed")
     ]
 
 
-def test_a_plain_engine_lacks_nothing() -> None:
+def test_standalone_engine_skips_no_nodes() -> None:
     # GIVEN an engine that is in no swarm
-    snapshot = known(
+    snapshot = loaded(
         nodes={},
         engine=EngineInfo(id="e", name="box", swarm=SwarmMembership(state="inactive")),
         manager_problem="This engine is not part of a swarm.",
@@ -101,79 +100,80 @@ def test_a_plain_engine_lacks_nothing() -> None:
     # WHEN its containers are listed, THEN that is all
     assert settle_progress(snapshot, NEED).complete
     assert skipped_nodes(snapshot, NEED) == []
-    # WHEN services are asked for, THEN it says that there are none to ask for
+    # WHEN services are requested THEN that fails
     assert isinstance(settle_progress(replace(snapshot, listed={}), SERVICES).failed, NotManager)
 
 
-def test_a_worker_tells_its_own_and_that_others_may_be_missing() -> None:
+def test_worker_lists_own_containers_with_a_warning() -> None:
     # GIVEN a worker, which knows no nodes but the address of a manager
     membership = SwarmMembership(node_id="n1", state="active", remote_managers=(("n9", "10.0.0.9:2377"),))
-    snapshot = known(
+    snapshot = loaded(
         nodes={}, engine=EngineInfo(id="e", swarm=membership), manager_problem="This node is a worker.", listed={}
     )
-    # WHEN containers are listed, THEN the answer is whole as far as it goes, and says so
+    # WHEN containers are listed THEN the result is complete for this node, with a warning
     assert settle_progress(snapshot, NEED).complete
     (missing,) = skipped_nodes(snapshot, NEED)
     assert "This node is a worker." in missing.reason
-    assert missing.hint == "Ask a manager: dnet-tui -H ssh://10.0.0.9 ..."
+    assert missing.hint == "Connect to a manager: dnet-tui -H ssh://10.0.0.9 ..."
 
 
 def test_tasks_of_named_services_are_waited_for() -> None:
     need = replace(SERVICES, services=frozenset({"s1", "gone"}))
-    snapshot = known(services={"s1": Service(id="s1", name="web")})
-    # WHEN they were not read, THEN they are waited for by name; of a service that went nothing is
+    snapshot = loaded(services={"s1": Service(id="s1", name="web")})
+    # WHEN they are not loaded THEN they are awaited by name, except for removed services
     assert settle_progress(snapshot, need).waiting == ("tasks of web",)
     assert settle_progress(replace(snapshot, tasks_of={"s1": 1.0}), need).complete
 
 
-class Told:
+class StubCluster:
     """The part of a cluster that waiting needs."""
 
     def __init__(self, snapshot: Snapshot) -> None:
         self.snapshot = snapshot
+        self.nodes = None
         self.listeners: list[Callable[[Changes], None]] = []
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
         self.listeners.append(listener)
         return lambda: self.listeners.remove(listener)
 
-    def tell(self, snapshot: Snapshot) -> None:
+    def publish(self, snapshot: Snapshot) -> None:
         self.snapshot = snapshot
         for listener in self.listeners:
             listener(Changes(links=True))
 
 
-async def test_waiting_ends_with_the_change_that_makes_it_whole() -> None:
-    cluster = Told(known(listed_on={}))
+async def test_waiting_ends_when_snapshot_is_complete() -> None:
+    cluster = StubCluster(loaded(listed_on={}))
     with ClusterWatch(cluster) as watch:  # type: ignore[arg-type]
-        # GIVEN somebody who waits
+        # GIVEN a pending wait
         waiting = asyncio.create_task(watch.settle(NEED, 60))
         await asyncio.sleep(0)
         # WHEN what was missing comes
-        cluster.tell(known())
-        # THEN the answer is there
+        cluster.publish(loaded())
+        # THEN the wait ends
         assert (await waiting).snapshot is cluster.snapshot
     assert cluster.listeners == []
 
 
-async def test_nodes_that_are_late_are_missing_but_the_rest_is_an_answer() -> None:
-    cluster = Told(known(links={"n2": link(LinkState.CONNECTING)}))
-    # WHEN a node has not answered in time
-    answer = await ClusterWatch(cluster).settle(NEED, 0.01)  # type: ignore[arg-type]
-    # THEN what others told is the answer, and it is named
-    assert ("w1", "no answer within 0.01 s") in [(u.node, u.reason) for u in answer.skipped]
+async def test_late_nodes_are_skipped() -> None:
+    cluster = StubCluster(loaded(links={"n2": link(LinkState.CONNECTING)}))
+    # WHEN a node does not respond in time
+    result = await ClusterWatch(cluster).settle(NEED, 0.01)  # type: ignore[arg-type]
+    # THEN it is reported as skipped
+    assert ("w1", "no response within 0.01 s") in [(u.node, u.reason) for u in result.skipped]
 
 
 @pytest.mark.parametrize(
-    ("snapshot", "words"),
+    ("snapshot", "message"),
     [
-        (Snapshot(), "The engine did not answer within 0.01 s."),
-        (known(listed_on={}), "The engine did not list containers within 0.01 s."),
-        (known(listed_on={}, link=link(LinkState.LIVE, "It says 500.")), "within 0.01 s: It says 500."),
+        (Snapshot(), "The engine did not respond within 0.01 s."),
+        (loaded(listed_on={}), "The engine did not list containers within 0.01 s."),
+        (loaded(listed_on={}, link=link(LinkState.LIVE, "It says 500.")), "within 0.01 s: It says 500."),
     ],
 )
-async def test_no_answer_in_time_is_an_error(snapshot: Snapshot, words: str) -> None:
+async def test_engine_timeout_is_an_error(snapshot: Snapshot, message: str) -> None:
     with pytest.raises(TimedOut) as late:
-        await ClusterWatch(Told(snapshot)).settle(NEED, 0.01)  # type: ignore[arg-type]
-    assert words in str(late.value)
+        await ClusterWatch(StubCluster(snapshot)).settle(NEED, 0.01)  # type: ignore[arg-type]
+    assert message in str(late.value)
     assert isinstance(late.value, BackendError)

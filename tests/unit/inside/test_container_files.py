@@ -36,7 +36,7 @@ def read(etc: Path) -> dict[str, Any]:
     return json.loads(subprocess.run(command, stdout=subprocess.PIPE, timeout=30, check=True).stdout)
 
 
-def test_huge_files_are_cut(etc: Path) -> None:
+def test_huge_files_are_truncated(etc: Path) -> None:
     (etc / "hosts").write_text("10.0.0.5 DB\nnot-an-address db\n")
     (etc / "resolv.conf").write_text("nameserver 127.0.0.11\nnameserver a.name\noptions ndots:² ndots:3\n")
     for name in ("hosts", "resolv.conf"):
@@ -48,7 +48,7 @@ def test_huge_files_are_cut(etc: Path) -> None:
     )
 
 
-def test_long_lists_are_cut(etc: Path) -> None:
+def test_long_lists_are_truncated(etc: Path) -> None:
     (etc / "hosts").write_text("::1 db\n" * 100_000)
     (etc / "resolv.conf").write_text("nameserver ::1\n" * 1000 + "search" + " a" * 10_000)
     result = read(etc)
@@ -94,8 +94,8 @@ def test_links_are_followed_within_the_container(etc: Path) -> None:
     assert result["warning"] == "/etc/resolv.conf was not read: Too many levels of symbolic links"
 
 
-def test_files_of_the_kernel_are_limited() -> None:
-    from backends.inside.on_node import places
+def test_kernel_file_reads_are_limited() -> None:
+    from backends.inside.on_node import namespaces
 
     assert len(watcher.content("/dev/zero", limit=4000)) == 65536
-    assert len(places.read("/dev/zero", 1 << 20)) == 1 << 20
+    assert len(namespaces.read("/dev/zero", 1 << 20)) == 1 << 20

@@ -1,4 +1,4 @@
-"""The command that a helper container equals."""
+"""The docker command equivalent to a helper container."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.inside.helper import equivalent_command
 @pytest.mark.parametrize(
     ("api", "old"), [("1.41", True), ("1.43", True), ("1.44", False), ("1.55", False), ("", False)]
 )
-def test_the_command_suits_the_cli_of_the_engine(api: str, old: bool) -> None:
+def test_command_matches_the_engine_api_version(api: str, old: bool) -> None:
     assert ("readonly,bind-nonrecursive " if old else "readonly,bind-recursive=disabled ") in equivalent_command(api)
 
 

@@ -41,7 +41,7 @@ def marker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_programs_on_nodes(marker: Path, name: str, entry: str) -> None:
     command, source = watcher.command(), watcher.source()
     if name == "inside":
-        command, source = inside.command(), inside.choose(sudo=False) + inside.source()
+        command, source = inside.command(), inside.launcher_line(sudo=False) + inside.source()
     environment = {"PATH": f"{entry}:{os.defpath}", "PYTHONPATH": str(marker.parent), "DNET_TUI_PYTHON": sys.executable}
     done = subprocess.run(["/bin/sh", "-c", command], input=source, env=environment, capture_output=True, timeout=60)
     assert "hello" in json.loads(done.stdout.splitlines()[0])

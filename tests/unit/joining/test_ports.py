@@ -1,4 +1,4 @@
-"""Ports tried between machines: by the real agent on this machine, and between made-up ones with packet filters."""
+"""Port checks between machines: with the real agent on localhost, and between simulated machines with firewalls."""
 
 from __future__ import annotations
 
@@ -31,25 +31,25 @@ def lost(tried: PortResults) -> set[tuple[str, int, str, bool]]:
     return {(p.node, p.port, p.protocol, p.inbound) for p in tried.probes if p.result is Reachability.NO}
 
 
-async def test_all_that_is_open_arrives_both_ways() -> None:
+async def test_open_ports_pass_in_both_directions() -> None:
     # GIVEN a machine and two nodes with nothing between them
     net = FakeNet()
     nodes = [end("m1", "10.0.0.1", net, manager=2377), end("w1", "10.0.0.2", net)]
     # WHEN the ports are tried
-    found = await check_ports(end("new", "10.0.0.9", net), nodes)
-    # THEN all arrives: 2377 towards the manager, the others with both nodes and both ways
-    assert {probe.result for probe in found.probes} == {Reachability.YES}
-    assert len(found.probes) == 2 * 7 + 1
+    results = await check_ports(end("new", "10.0.0.9", net), nodes)
+    # THEN all pass: 2377 towards the manager, the others with both nodes in both directions
+    assert {probe.result for probe in results.probes} == {Reachability.YES}
+    assert len(results.probes) == 2 * 7 + 1
 
 
-async def test_what_a_filter_drops_is_named_by_its_way() -> None:
+async def test_blocked_ports_are_reported_with_direction() -> None:
     net = FakeNet()
     # GIVEN a machine that lets no gossip in, and a node that lets no overlay traffic in
     net.blocked |= {("", "10.0.0.9", "udp", 7946), ("10.0.0.9", "10.0.0.2", "udp", 4789), ("", "10.0.0.9", "tcp", 7946)}
     nodes = [end("m1", "10.0.0.1", net, manager=2377), end("w1", "10.0.0.2", net)]
-    found = await check_ports(end("new", "10.0.0.9", net), nodes)
+    results = await check_ports(end("new", "10.0.0.9", net), nodes)
     # THEN just that is lost
-    assert lost(found) == {
+    assert lost(results) == {
         ("m1", 7946, "udp", True),
         ("w1", 7946, "udp", True),
         ("m1", 7946, "tcp", True),
@@ -58,36 +58,36 @@ async def test_what_a_filter_drops_is_named_by_its_way() -> None:
     }
 
 
-async def test_who_cannot_listen_leaves_it_unknown() -> None:
+async def test_node_without_shell_gives_unknown_results() -> None:
     net = FakeNet()
     # GIVEN a node on which no commands can be run
     away = PortEnd("w1", "10.0.0.2", None, reason="its host key has changed")
-    found = await check_ports(end("new", "10.0.0.9", net), [away])
+    results = await check_ports(end("new", "10.0.0.9", net), [away])
     # THEN what needs that node is not known, and says why
-    unknown = [p for p in found.probes if p.result is Reachability.UNKNOWN]
+    unknown = [p for p in results.probes if p.result is Reachability.UNKNOWN]
     assert {p.note for p in unknown} == {"its host key has changed"}
     assert {(p.port, p.protocol, p.inbound) for p in unknown} >= {(7946, "udp", True), (7946, "udp", False)}
-    assert lost(found) == set()
+    assert lost(results) == set()
 
 
-async def test_another_port_of_overlay_traffic_is_the_one_that_is_tried() -> None:
+async def test_custom_data_port_is_checked() -> None:
     net = FakeNet()
-    found = await check_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net)], data_port=5789)
-    assert {p.port for p in found.probes if p.protocol == "udp"} == {7946, 5789}
+    results = await check_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net)], data_port=5789)
+    assert {p.port for p in results.probes if p.protocol == "udp"} == {7946, 5789}
 
 
-async def test_a_manager_is_tried_where_it_answers() -> None:
+async def test_custom_manager_port_is_checked() -> None:
     net = FakeNet()
     # GIVEN a swarm that listens on 2400, and nothing but that open at its manager
     net.blocked |= {("10.0.0.9", "10.0.0.1", "tcp", 2377)}
-    found = await check_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net, manager=2400)])
+    results = await check_ports(end("new", "10.0.0.9", net), [end("m1", "10.0.0.1", net, manager=2400)])
     # THEN it is reached, and the machine that joins is tried at the port that it will take
-    assert lost(found) == set()
-    assert {p.port for p in found.probes if p.protocol == "tcp" and not p.inbound} == {2400, 7946}
-    assert {p.port for p in found.probes if p.protocol == "tcp" and p.inbound} == {2377, 7946}
+    assert lost(results) == set()
+    assert {p.port for p in results.probes if p.protocol == "tcp" and not p.inbound} == {2400, 7946}
+    assert {p.port for p in results.probes if p.protocol == "tcp" and p.inbound} == {2377, 7946}
 
 
-async def test_the_agent_listens_connects_and_hears_on_a_real_machine() -> None:
+async def test_real_agent_listens_connects_and_receives() -> None:
     # GIVEN two agents on this machine, and a port that is free
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
@@ -100,7 +100,7 @@ async def test_the_agent_listens_connects_and_hears_on_a_real_machine() -> None:
         listening = await one.listen("dnet-test", tcp=[port], udp=[port])
         assert listening == {"tcp": {port: "ok"}, "udp": {port: "ok"}}
         await two.listen("dnet-test")
-        # THEN the other is answered, and its datagrams are heard
+        # THEN the other can connect, and its datagrams arrive
         assert await two.connect([("127.0.0.1", port)]) == {("127.0.0.1", port): "ours"}
         await two.send([("127.0.0.1", port)], "dnet-test|7")
         async with asyncio.timeout(60):
@@ -120,22 +120,22 @@ async def test_the_agent_listens_connects_and_hears_on_a_real_machine() -> None:
         await three.close()
 
 
-async def test_an_agent_that_ends_is_told_of() -> None:
+async def test_agent_exit_raises_disconnected() -> None:
     agent = await start_agent(LocalMachine(), "/bin/true", root=True)
 
     async def until_it_ends() -> None:
         while True:
-            await agent.request("told")
+            await agent.request("received")
 
     with pytest.raises(Disconnected):
         await asyncio.wait_for(until_it_ends(), 60)
     await agent.close()
 
 
-class Told:
-    """A machine that answers commands from a table."""
+class ScriptedMachine:
+    """A machine that returns scripted command results."""
 
-    name, sudo, python = "told", False, ""
+    name, sudo, python = "scripted", False, ""
 
     def __init__(self, *answers: Completed) -> None:
         self.answers, self.commands = list(answers), list[str]()
@@ -148,34 +148,33 @@ class Told:
         raise Disconnected("no")
 
 
-async def test_without_python_bash_connects_and_sends_and_says_that_it_cannot_listen() -> None:
+async def test_bash_fallback_connects_and_sends_but_cannot_listen() -> None:
     # GIVEN a machine with bash only
     refused = Completed(
         1, b"", b"bash: connect: Connection refused\nbash: line 1: /dev/tcp/10.0.0.1/1: Connection refused"
     )
-    machine = Told(Completed(0, b"", b""), Completed(124, b"", b""), refused, Completed(0, b"", b""))
+    machine = ScriptedMachine(Completed(0, b"", b""), Completed(124, b"", b""), refused, Completed(0, b"", b""))
     prober = await prober_on(machine, Facts(bash="/bin/bash"))  # type: ignore[arg-type]
     assert isinstance(prober, Bash)
-    # WHEN ports are tried THEN each has its word
+    # WHEN ports are checked THEN each has its own result
     to = [("10.0.0.1", 1), ("10.0.0.1", 2), ("10.0.0.1", 3)]
-    assert list((await prober.connect(to)).values()) == ["open", "silent", "refused"]
+    assert list((await prober.connect(to)).values()) == ["open", "timed out", "refused"]
     await prober.send([("10.0.0.1", 7946)], "nonce")
     assert "/dev/udp/10.0.0.1/7946" in machine.commands[-1]
-    assert (await prober.listen("n", udp=[7946]))["udp"][7946] == "no python3 there to listen with"
-    # and with nothing there nothing is concluded
+    assert (await prober.listen("n", udp=[7946]))["udp"][7946] == "the port test needs python3 on that machine"
+    # and without python or bash nothing is concluded
     assert type(await prober_on(machine, Facts())) is Prober  # type: ignore[arg-type]
 
 
-async def test_facts_of_this_very_machine() -> None:
-    found = await fetch_facts(LocalMachine(), towards="127.0.0.1")
+async def test_facts_of_the_local_machine() -> None:
+    facts = await fetch_facts(LocalMachine(), towards="127.0.0.1")
     # THEN what every machine has is there, and its clock is our own
-    assert found.python or found.bash
-    assert found.ahead is not None
-    assert abs(found.ahead) <= found.uncertainty + 0.1
+    assert facts.python or facts.bash
+    assert facts.ahead is not None
+    assert abs(facts.ahead) <= facts.uncertainty + 0.1
 
 
-def test_the_agent_runs_on_old_machines() -> None:
-    # GIVEN the source that is sent WHEN it is read as Python 3.6 THEN it is understood
+def test_agent_source_parses_as_python_3_6() -> None:
     source = files("backends.joining").joinpath("agent.py").read_text(encoding="utf-8")
     ast.parse(source, feature_version=(3, 6))
     assert "from __future__" not in source
@@ -188,7 +187,7 @@ async def test_ports_are_free_as_soon_as_the_agent_is_closed() -> None:
         port = probe.getsockname()[1]
     agent = await start_agent(LocalMachine(), sys.executable, root=True)
     assert (await agent.listen("dnet-test", tcp=[port]))["tcp"][port] == "ok"
-    # WHEN it lets go THEN another one has the port at once
+    # WHEN it stops THEN the port can be bound at once
     await agent.request("stop")
     with socket.socket() as other:
         other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -25,8 +25,8 @@ PLAIN = "2026-11-24 10:00:00 WARNING status code 5xx, a->b"
 
 
 def text(line: str) -> str | None:
-    found = readable(line)
-    return plain(found) if found is not None else None
+    row = readable(line)
+    return plain(row) if row is not None else None
 
 
 def test_structured_lines_are_shown_as_level_message_and_fields() -> None:
@@ -39,7 +39,7 @@ def test_structured_lines_are_shown_as_level_message_and_fields() -> None:
 @pytest.mark.parametrize(
     "line", [PLAIN, "{broken", "[1, 2]", "a=1", "{}", "msg=x and more", '{"a":' * 5000 + "1" + "}" * 5000]
 )
-def test_any_other_line_stays_as_it_is(line: str) -> None:
+def test_unstructured_line_is_unchanged(line: str) -> None:
     assert readable(line) is None
     assert "".join(
         plain(row) for row in rows(LogLine(None, "stdout", line), LogDisplayOptions(times=False), 9999)
@@ -72,13 +72,13 @@ def test_a_readable_line_drops_no_field_and_rounds_no_number(line: str, shown: s
     assert plain(row) == shown
 
 
-def test_lines_are_shown_raw_where_that_is_wanted() -> None:
+def test_raw_option_shows_the_original_line() -> None:
     (row,) = rows(LogLine(None, "stdout", FINE), LogDisplayOptions(times=False, raw=True), 200)
     assert plain(row) == FINE
 
 
 @pytest.mark.parametrize(
-    ("typed", "found"),
+    ("typed", "expected"),
     [
         ("level=error", {ORDER}),
         ("level=WARN", {LOGFMT, PLAIN}),
@@ -95,21 +95,21 @@ def test_lines_are_shown_raw_where_that_is_wanted() -> None:
         ("a->b", {PLAIN}),
     ],
 )
-def test_a_search_knows_fields_and_text(typed: str, found: set[str]) -> None:
-    looked = search(typed)
-    assert {line for line in (ORDER, FINE, LOGFMT, PLAIN) if looked.matches(line)} == found
+def test_search_matches_fields_and_text(typed: str, expected: set[str]) -> None:
+    query = search(typed)
+    assert {line for line in (ORDER, FINE, LOGFMT, PLAIN) if query.matches(line)} == expected
 
 
-def test_while_it_is_typed_a_value_is_the_beginning_of_one() -> None:
+def test_value_matches_as_prefix_while_typing() -> None:
     assert search("status=50", typing=True).matches(ORDER)
     assert not search("status=50").matches(ORDER)
 
 
-def test_a_comparison_with_no_number_says_so() -> None:
-    assert search("status>many").problem == "status>many is taken literally: many is no number"
+def test_non_numeric_comparison_is_reported() -> None:
+    assert search("status>many").problem == "status>many is matched literally: many is not a number"
 
 
-def test_a_hit_is_marked_even_where_its_field_is_not_shown() -> None:
+def test_match_is_highlighted_when_field_name_is_hidden() -> None:
     (row,) = rows(
         LogLine(None, "stdout", ORDER), LogDisplayOptions(times=False), 200, search("level=error").pattern, current=True
     )
@@ -118,16 +118,16 @@ def test_a_hit_is_marked_even_where_its_field_is_not_shown() -> None:
 
 @given(st.text(max_size=80) | st.dictionaries(st.text(max_size=5), st.text(max_size=9)).map(json.dumps), st.text())
 def test_no_line_and_no_search_breaks_the_view(line: str, typed: str) -> None:
-    look, found = LogDisplayOptions(times=False), search(typed)
-    found.matches(line)
-    laid = rows(LogLine(None, "stdout", line), look, 40, found.pattern, current=True)
-    assert all(width(plain(row)) <= 40 for row in laid)
+    options, query = LogDisplayOptions(times=False), search(typed)
+    query.matches(line)
+    wrapped = rows(LogLine(None, "stdout", line), options, 40, query.pattern, current=True)
+    assert all(width(plain(row)) <= 40 for row in wrapped)
 
 
-def test_levels_of_other_languages_have_their_place() -> None:
-    found = [
+def test_java_log_levels_are_ranked() -> None:
+    matching = [
         line for line in ("FINE", "CONFIG", "SEVERE", "pass") if search("level>=warn").matches(f"level={line} msg=x")
     ]
-    assert found == ["SEVERE"]
+    assert matching == ["SEVERE"]
     styles = {word: (readable(f"level={word} msg=x") or ())[0][1] for word in ("FINE", "CONFIG", "SEVERE", "pass")}
     assert styles == {"FINE": "muted", "CONFIG": "", "SEVERE": "err", "pass": ""}

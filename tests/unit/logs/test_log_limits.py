@@ -100,7 +100,7 @@ async def read(cluster: Any) -> LogBuffer:
 
 
 @pytest.mark.parametrize("body", [gigabyte_in_parts, huge_frame, huge_terminal_message])
-async def test_a_huge_line_is_one_cut_line(body: Body) -> None:
+async def test_huge_line_is_truncated_to_one_line(body: Body) -> None:
     async with serving(body, 32 * MIB) as cluster:
         buffer = await read(cluster)
     assert [line.text for line in buffer.lines()] == ["x" * LINE_LIMIT + CUT, "the end"]
@@ -116,17 +116,17 @@ async def test_many_lines_of_a_megabyte_push_the_oldest_out() -> None:
     assert len(long) + buffer.dropped + buffer.skipped == 300
 
 
-async def test_the_last_lines_of_a_task_are_few_and_short() -> None:
+async def test_last_lines_are_limited_in_count_and_length() -> None:
     def body() -> Iterator[bytes]:
         yield from [chunked(frame(1, STAMP + b"x" * 100_000 + b"\n"))] * 50
         yield chunked(frame(1, STAMP + b"load 1%\rload 100%\n"))
 
     async with serving(body, 32 * MIB) as cluster:
-        words = await fetch_last_lines(cluster, Task(id="t", service_id="s", state="failed"))
-    assert words.lines == (*["x" * MAX_LENGTH + " [line cut; the log has more]"] * 19, "load 100%")
+        result = await fetch_last_lines(cluster, Task(id="t", service_id="s", state="failed"))
+    assert result.lines == (*["x" * MAX_LENGTH + " [truncated; see the full log]"] * 19, "load 100%")
 
 
-async def test_lines_that_wait_for_a_slow_reader_are_limited_and_counted() -> None:
+async def test_slow_reader_drops_and_counts_lines() -> None:
     channel = Channel[LogLine](50_000, dropping=True)
     line = LogLine(None, "stdout", "x" * LINE_LIMIT)
     for _ in range(2):

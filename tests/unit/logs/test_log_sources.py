@@ -1,4 +1,4 @@
-"""Which logs are followed, who writes to them, and what is said once of several."""
+"""Log sources: which logs are followed, their replicas, and outage notes shared between feeds."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from tui.screens.log_sources import LogSourcesDialog
 WEB = Key(Kind.SERVICE, "svc-web")
 
 
-def test_a_stack_is_the_logs_of_its_services_each_once() -> None:
+def test_stack_expands_to_its_services_without_duplicates() -> None:
     assert log_keys(swarm(), [Key(Kind.STACK, "shop"), WEB, Key(Kind.STACK, "gone")]) == (WEB,)
 
 
-def test_replicas_stand_by_slot_with_their_newest_task() -> None:
+def test_replicas_are_sorted_by_slot_with_newest_task() -> None:
     tasks = [task(f"t{slot}", slot, created=1.0) for slot in (10, 2, 1)]
     again = task("again", 2, created=5.0)
     snapshot = Snapshot(services=swarm().services, nodes=swarm().nodes, tasks=by_id(*tasks, again))
@@ -28,7 +28,7 @@ def test_replicas_stand_by_slot_with_their_newest_task() -> None:
     assert list(replicas(snapshot, [WEB], [])) == ["web.1", "web.2", "web.10"]
 
 
-def test_a_node_that_is_missing_in_many_logs_is_told_once() -> None:
+def test_outage_in_several_feeds_is_noted_once() -> None:
     class Here:
         snapshot = swarm()
 
@@ -36,7 +36,7 @@ def test_a_node_that_is_missing_in_many_logs_is_told_once() -> None:
     outages = Outages(cast(Cluster, Here()), buffer)
 
     def notes() -> list[str]:
-        buffer.arrange()
+        buffer.sort_by_time()
         return [
             entry.text if isinstance(entry, LogNote) else "-" for entry in map(buffer.__getitem__, range(len(buffer)))
         ]
@@ -47,10 +47,10 @@ def test_a_node_that_is_missing_in_many_logs_is_told_once() -> None:
     for feed in ("one", "two"):
         outages.mark_unreadable(WORKER, 10.0)
         outages.lost(feed, "gone")
-    # THEN each is said once, the gap where it begins
+    # THEN each is noted once, the gap where it starts
     assert notes() == [
         "-",
-        "▲ worker-1: not read from here on, its engine does not answer",
+        "▲ worker-1: logs missing from here on, its engine does not respond",
         "-",
         "▲ connection lost: gone",
     ]
@@ -58,13 +58,13 @@ def test_a_node_that_is_missing_in_many_logs_is_told_once() -> None:
     for feed in ("one", "two"):
         outages.mark_readable(WORKER)
         outages.connected(feed)
-    assert notes()[1].startswith("▲ worker-1: not read from ")
-    assert notes()[-1] == "connected again"
+    assert notes()[1].startswith("▲ worker-1: logs missing from ")
+    assert notes()[-1] == "reconnected"
     outages.fill_gaps([LogLine(15.0, "stdout", "late", "a", WORKER)])
     assert notes()[1].endswith("; its lines were read later")
 
 
-def test_nothing_is_chosen_where_nothing_runs() -> None:
-    # GIVEN the list of replicas of a service that has none: whoever chose "" would never see a line
+def test_empty_source_list_selects_nothing() -> None:
+    # GIVEN a service without replicas: selecting "" would hide all lines
     page = SimpleNamespace(replicas={}, selected_replicas=frozenset[str]())
     assert not LogSourcesDialog(cast(Any, None), cast(Any, page)).press("space", " ")

@@ -1,4 +1,4 @@
-"""Logs: lines that are kept, lines that are shown, and their look."""
+"""Log buffering, filtering, ordering and rendering."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def shown(buffer: LogBuffer) -> list[str]:
     return [buffer[position].text for position in range(len(buffer))]
 
 
-def test_the_oldest_lines_go_and_indices_stay_true() -> None:
+def test_oldest_lines_are_dropped_and_indices_stay_valid() -> None:
     # GIVEN a buffer for ten lines
     buffer = LogBuffer(10)
     # WHEN thirty arrive
@@ -56,12 +56,12 @@ def test_skipped_lines_are_counted_where_they_are_missing() -> None:
     assert buffer.skipped == 1204
 
 
-def test_only_hits_shows_hits_and_marks_and_goes_on_with_new_lines() -> None:
+def test_only_hits_keeps_matches_and_notes() -> None:
     # GIVEN lines of which one is looked for
     buffer = LogBuffer()
     buffer.append(batch("order 1", "nothing", "\x1b[31mord\x1b[0mer 2"))
     buffer.set_search("order")
-    buffer.mark("here")
+    buffer.add_note("here")
     # WHEN only hits are shown and more arrive
     buffer.show(only_hits=True)
     buffer.append(batch("more", "ORDER 3"))
@@ -81,15 +81,15 @@ def test_a_hidden_source_is_not_shown() -> None:
     assert shown(buffer) == ["two"]
 
 
-def test_a_broken_expression_is_taken_literally_and_says_so() -> None:
-    found = search("a(b")
-    assert found.pattern is not None
-    assert found.pattern.search("xa(by")
-    assert "literally" in found.problem
+def test_invalid_regex_is_matched_literally() -> None:
+    query = search("a(b")
+    assert query.pattern is not None
+    assert query.pattern.search("xa(by")
+    assert "literally" in query.problem
 
 
 @given(st.lists(st.lists(st.sampled_from(["hit", "miss"]), max_size=5), max_size=30), st.booleans())
-def test_the_view_is_the_same_whether_the_search_came_before_or_after(parts: list[list[str]], only: bool) -> None:
+def test_search_before_or_after_lines_gives_same_view(parts: list[list[str]], only: bool) -> None:
     # GIVEN the same batches, searched first or last
     early, late = LogBuffer(20), LogBuffer(20)
     early.set_search("hit")
@@ -109,9 +109,7 @@ def test_the_view_is_the_same_whether_the_search_came_before_or_after(parts: lis
     st.sets(st.integers(0, 11)),
     st.booleans(),
 )
-def test_a_past_arranged_piece_by_piece_is_the_past_arranged_at_once(
-    parts: list[list[int | None]], pauses: set[int], only: bool
-) -> None:
+def test_incremental_and_single_sort_agree(parts: list[list[int | None]], pauses: set[int], only: bool) -> None:
     # GIVEN lines of several replicas out of order, put in order now and then or only at the end
     often, once = LogBuffer(), LogBuffer()
     for buffer in (often, once):
@@ -126,9 +124,9 @@ def test_a_past_arranged_piece_by_piece_is_the_past_arranged_at_once(
         for buffer in (often, once):
             buffer.append(LogBatch(tuple(lines)), past=True)
         if turn in pauses:
-            often.arrange()
+            often.sort_by_time()
     for buffer in (often, once):
-        buffer.arrange()
+        buffer.sort_by_time()
     # THEN times are in order, nothing is lost, and the hits are where they are looked for
     times = [line.time for line in often.lines() if line.time is not None]
     assert times == sorted(times)
@@ -138,7 +136,7 @@ def test_a_past_arranged_piece_by_piece_is_the_past_arranged_at_once(
     ]
 
 
-def test_colours_become_ours_and_every_other_sequence_goes() -> None:
+def test_ansi_colours_are_mapped_and_other_sequences_stripped() -> None:
     text = "\x1b]0;title\x07\x1b[2J\x1b[1;31mbad\x1b[0m \x1b[38;5;200mx\x1b[39my\x1b]52;c;aGk=\x1b\\z"
     assert spans(text) == (("bad", "err bold"), (" ", ""), ("x", ""), ("y", ""), ("z", ""))
     assert strip(text) == "bad xyz"
@@ -146,13 +144,13 @@ def test_colours_become_ours_and_every_other_sequence_goes() -> None:
 
 @given(st.text(alphabet=st.characters(codec="utf-8"), max_size=60), st.integers(12, 60), st.booleans())
 def test_no_row_is_wider_than_the_view(text: str, columns: int, wrap: bool) -> None:
-    look = LogDisplayOptions(wrap=wrap, times=False)
+    display = LogDisplayOptions(wrap=wrap, times=False)
     line = LogLine(None, "stdout", text.replace("\n", " "), "a")
-    laid = rows(line, look, columns)
-    assert all(width(plain(row)) <= columns for row in laid)
+    wrapped = rows(line, display, columns)
+    assert all(width(plain(row)) <= columns for row in wrapped)
 
 
-def test_a_level_is_seen_behind_a_time() -> None:
+def test_level_is_detected_after_timestamp() -> None:
     assert level("2026-11-24T10:00:00Z ERROR order failed") == "err"
     assert level("[WARN] pool") == "warn"
     assert level("errors: none") == ""
@@ -171,13 +169,16 @@ def test_a_hit_is_shown_even_across_a_colour() -> None:
 
 
 def test_a_saved_line_has_its_time_in_utc_and_no_escapes() -> None:
-    look = LogDisplayOptions(sources={"t": ("api.1", "r1")}, local=time.gmtime)
-    assert format_for_file(LogLine(0.25, "stdout", "\x1b[31mx\x1b[0m", "t"), look) == "1970-01-01T00:00:00.250Z api.1 x"
+    display = LogDisplayOptions(sources={"t": ("api.1", "r1")}, local=time.gmtime)
+    assert (
+        format_for_file(LogLine(0.25, "stdout", "\x1b[31mx\x1b[0m", "t"), display) == "1970-01-01T00:00:00.250Z api.1 x"
+    )
 
 
-async def test_the_past_of_a_log_is_no_rate() -> None:
+async def test_backlog_does_not_inflate_the_rate() -> None:
     # GIVEN a log that wrote a line a second for five minutes, all of which arrive at once
-    past = LogBatch(tuple(LogLine(1000.0 + n, "stdout", f"{n}", "a") for n in range(300)))
+    start = time.time()  # the last lines must not be old, however slow the test is
+    past = LogBatch(tuple(LogLine(start + n, "stdout", f"{n}", "a") for n in range(300)))
 
     class Logs:
         snapshot = Snapshot()
@@ -194,12 +195,12 @@ async def test_the_past_of_a_log_is_no_rate() -> None:
 
     over, buffer = asyncio.Event(), LogBuffer()
 
-    def told() -> None:
+    def on_change() -> None:
         if feed.ended:
             over.set()
 
     key = Key(Kind.CONTAINER, "c")
-    feed = LogFeed(cast(Cluster, Logs()), key, LogOptions(follow=True), buffer, told, clock=lambda: 5.0)
+    feed = LogFeed(cast(Cluster, Logs()), key, LogOptions(follow=True), buffer, on_change, clock=lambda: 5.0)
     # WHEN it was read
     feed.start()
     await asyncio.wait_for(over.wait(), 60)
@@ -210,15 +211,17 @@ async def test_the_past_of_a_log_is_no_rate() -> None:
 
 
 class Replay:
-    """A cluster whose log is told in parts, each one connection: then it is lost, and the next one goes on. ``ends``
-    makes the engine end it in good order instead, as one that is stopped does."""
+    """A cluster that sends a log in parts, one per connection, and then drops the connection.
+
+    With ``ends`` the engine closes the stream cleanly instead, as it does on shutdown.
+    """
 
     snapshot = Snapshot()
 
     def __init__(self, *parts: tuple[LogBatch, ...], ends: bool = False) -> None:
         self._parts, self._ends = list(parts), ends
-        self.asked: list[LogOptions] = []
-        self.told = asyncio.Event()
+        self.requests: list[LogOptions] = []
+        self.finished = asyncio.Event()
 
     async def inspect(self, key: Key) -> Json:
         return {}
@@ -228,14 +231,14 @@ class Replay:
 
     @asynccontextmanager
     async def logs(self, key: Key, options: LogOptions) -> AsyncIterator[Any]:
-        self.asked.append(options)
+        self.requests.append(options)
         part = self._parts.pop(0)
 
         async def batches() -> AsyncIterator[LogBatch]:
             for one in part:
                 yield one
             if not self._parts:
-                self.told.set()
+                self.finished.set()
                 await asyncio.Event().wait()
             elif not self._ends:
                 raise Disconnected("It went away.")
@@ -248,9 +251,9 @@ async def followed(log: Replay) -> LogBuffer:
     buffer = LogBuffer()
     feed = LogFeed(cast(Cluster, log), Key(Kind.SERVICE, "s"), LogOptions(), buffer, lambda: None, clock=lambda: 5.0)
     feed.start()
-    await asyncio.wait_for(log.told.wait(), 60)
+    await asyncio.wait_for(log.finished.wait(), 60)
     feed.stop()
-    buffer.arrange()
+    buffer.sort_by_time()
     return buffer
 
 
@@ -262,48 +265,48 @@ def timed(source: str, *times: float) -> LogBatch:
     return LogBatch(tuple(LogLine(at, "stdout", f"{source}{at:g}", source) for at in times))
 
 
-async def test_the_past_of_a_service_stands_in_the_order_of_time() -> None:
-    # GIVEN a service whose replicas' past comes one after the other
+async def test_service_backlog_is_sorted_by_time() -> None:
+    # GIVEN a service whose backlog arrives replica by replica
     buffer = await read((timed("a", 1, 2, 5), timed("b", 1.5, 3), timed("a", 6)))
     # THEN it is shown as it happened, and nothing is lost
     assert [line.text for line in buffer.lines()] == ["a1", "b1.5", "a2", "b3", "a5", "a6"]
 
 
-async def test_after_a_loss_only_what_was_shown_is_left_out() -> None:
-    # WHEN a log is lost and the replay begins with the lines of that moment
+async def test_replay_after_reconnect_skips_only_shown_lines() -> None:
+    # WHEN the connection is lost and the replay starts at the last timestamp
     buffer = await read((timed("a", 1, 2),), (timed("a", 2, 4), timed("b", 2, 3)))
     # THEN the line that was shown is not shown again, and the other replica's is
     assert [line.text for line in buffer.lines()] == ["a1", "a2", "b2", "b3", "a4"]
 
 
-async def test_lines_that_an_engine_sends_again_by_itself_are_not_shown_again() -> None:
-    # GIVEN an engine that is restarted, after which it begins with the log's past, long after the connection was made
+async def test_lines_resent_by_the_engine_are_deduplicated() -> None:
+    # GIVEN a restarted engine that resends the backlog on an open connection
     buffer = await read((timed("a", 1, 2), timed("b", 1.5), timed("a", 1, 2, 3), timed("b", 1.5)))
     # THEN each line is there once
     assert [line.text for line in buffer.lines()] == ["a1", "b1.5", "a2", "a3"]
 
 
-async def test_a_clock_that_was_set_back_costs_no_line() -> None:
+async def test_clock_set_back_loses_no_line() -> None:
     buffer = await read((timed("a", 10, 11), timed("a", 5, 6)))
     assert sorted(line.text for line in buffer.lines()) == ["a10", "a11", "a5", "a6"]
 
 
-async def test_the_log_of_a_service_goes_on_when_its_manager_was_stopped() -> None:
-    # GIVEN a manager that ends the log in good order, because it is stopped
+async def test_service_log_resumes_after_manager_stops() -> None:
+    # GIVEN a manager that closes the stream cleanly on shutdown
     log = Replay((timed("a", 21, 22), timed("b", 15)), (timed("a", 14.5, 21, 22, 23), timed("b", 16)), ends=True)
     buffer = await followed(log)
-    # THEN it is asked for again, from before the last line of whoever was writing, and what was not shown of the time
-    # before the first line is still not shown
+    # THEN the log is requested again from before the oldest last line of any replica, and lines older than the first
+    # shown line stay hidden
     assert [line.text for line in buffer.lines()] == ["b15", "b16", "a21", "a22", "a23"]
-    assert [options.since for options in log.asked] == [None, 14]
-    # AND the reader is told of both
+    assert [options.since for options in log.requests] == [None, 14]
+    # AND both the loss and the reconnect are noted
     assert [entry.text for entry in (buffer[at] for at in range(len(buffer))) if isinstance(entry, LogNote)] == [
         "▲ connection lost: The engine ended the log.",
-        "connected again",
+        "reconnected",
     ]
 
 
-def test_what_is_no_longer_remembered_has_come_as_well() -> None:
+def test_lines_older_than_the_seen_window_count_as_seen() -> None:
     seen = SeenLines(remembered=3)
     lines = [line for at in range(20) for line in timed("a", at).lines]
     assert [line for one in lines for line in seen.new([one])] == lines
@@ -311,19 +314,19 @@ def test_what_is_no_longer_remembered_has_come_as_well() -> None:
     assert seen.new(timed("b", 1).lines) == timed("b", 1).lines
 
 
-def test_hits_follow_lines_that_find_their_place() -> None:
-    # GIVEN a search while the past comes
+def test_hits_follow_reordered_lines() -> None:
+    # GIVEN a search while the backlog arrives
     buffer = LogBuffer()
     buffer.set_search("b")
     buffer.append(timed("a", 1, 3), past=True)
     buffer.append(timed("b", 2), past=True)
     # WHEN it is put into order
-    buffer.arrange()
+    buffer.sort_by_time()
     # THEN the hit is where its line is
     assert shown(buffer) == ["a1", "b2", "a3"]
     assert buffer.hits == [1]
-    # AND of what comes later, a line that is a little late stands in its place, and one of a wrong clock where it came
+    # AND a slightly late line is sorted in, while one from a wrong clock stays where it arrived
     buffer.append(timed("c", 1))
     buffer.append(timed("d", 2.5))
-    assert buffer.arrange(2, 3) == (3, 4)
+    assert buffer.sort_by_time(2, 3) == (3, 4)
     assert shown(buffer) == ["a1", "b2", "d2.5", "a3", "c1"]

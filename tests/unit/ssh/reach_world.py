@@ -1,4 +1,4 @@
-"""Nodes over SSH as the screen sees them: one of each kind that can be wrong."""
+"""Sample SSH states of nodes as the UI sees them, one for each kind of failure."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from backends.errors import (
 )
 from backends.model import Key, Kind, Link, LinkState, Node, Snapshot, Task
 from backends.ssh.questions import Question, QuestionKind
-from backends.ssh.report import LinkPhase, LinkReport, LoginStep, Reach
-from backends.ssh.target import Fact, SshTarget
+from backends.ssh.report import LinkPhase, LinkReport, LoginStep, NodeAccessStatus
+from backends.ssh.target import SettingSource, SshTarget
 from tests.unit.actions.support import MANAGER, by_id, container, swarm
 from tui.tables.spec import RenderContext
 
@@ -28,18 +28,18 @@ KEY = "/home/me/.ssh/id_deploy"
 
 
 def target(host: str, **more: Any) -> SshTarget:
-    """A login of ``deploy``, with who said what."""
+    """A login as ``deploy``, with the source of each setting."""
     facts = (
-        Fact("host", host, "the node's address"),
-        Fact("user", "deploy", "~/.ssh/config, Host worker-*"),
-        Fact("port", "22", "~/.ssh/config, Host worker-*"),
+        SettingSource("host", host, "the node's address"),
+        SettingSource("user", "deploy", "~/.ssh/config, Host worker-*"),
+        SettingSource("port", "22", "~/.ssh/config, Host worker-*"),
     )
     return SshTarget(host=host, user="deploy", keys=(KEY,), origin="~/.ssh/config, Host worker-*", facts=facts, **more)
 
 
 CHANGED = HostKeyChanged(
     "The host key of w4 has changed: it is not connected, and nothing was sent to it.",
-    hint="If the machine was set up anew, take the old key out.",
+    hint="If the machine was reinstalled, remove the old key.",
     old_fingerprint=OLD,
     old_algorithm="ssh-ed25519",
     file="/home/me/.ssh/known_hosts",
@@ -74,12 +74,14 @@ def node(number: int) -> Node:
     )
 
 
-def reach(host: str, phase: LinkPhase, problem: BackendError | None = None, how: str = "", **more: Any) -> Reach:
+def reach(
+    host: str, phase: LinkPhase, problem: BackendError | None = None, how: str = "", **more: Any
+) -> NodeAccessStatus:
     """Returns the report of how a host is reached, or why not."""
     login = target(host, **more)
     steps = (LoginStep("connect", True, 0.01, f"{host} port 22 answers"), LoginStep("login", not problem, 0.1, "key"))
     report = LinkReport(login, phase, since=NOW, login="agent key", server="SSH-2.0-OpenSSH_9.2p1", fingerprint=OLD)
-    return Reach((login,), report, how, "", steps, problem)
+    return NodeAccessStatus((login,), report, how, "", steps, problem)
 
 
 def link(state: LinkState, problem: str = "", **more: Any) -> Link:
@@ -87,8 +89,8 @@ def link(state: LinkState, problem: str = "", **more: Any) -> Link:
     return Link(endpoint="ssh://deploy@host", state=state, since=NOW - 360, fresh=NOW - 360, problem=problem, **more)
 
 
-#: Of each node how it stands: its link, and how it is reached.
-STANDING: Mapping[str, tuple[Link, Reach]] = {
+#: Each node's link and SSH state.
+NODE_STATES: Mapping[str, tuple[Link, NodeAccessStatus]] = {
     "n1": (link(LinkState.LIVE), reach("10.0.0.1", LinkPhase.UP, how="ssh")),
     "n2": (link(LinkState.LIVE), reach("10.0.0.2", LinkPhase.UP, how="ssh", jump=(target("10.0.0.1"),))),
     "n3": (link(LinkState.LIVE), reach("10.0.0.3", LinkPhase.UP, how="ssh, with sudo")),
@@ -109,9 +111,9 @@ STANDING: Mapping[str, tuple[Link, Reach]] = {
 
 
 def snapshot() -> Snapshot:
-    """The swarm with a node for each entry of ``STANDING``; ``web`` has a third replica on the live ``worker-1``."""
+    """The swarm with a node for each entry of ``NODE_STATES``; ``web`` has a third replica on the live ``worker-1``."""
     base = swarm()
-    nodes = [*base.nodes.values(), *(node(int(name[1:])) for name in STANDING)]
+    nodes = [*base.nodes.values(), *(node(int(name[1:])) for name in NODE_STATES)]
     far = Task(id="task-web-4", service_id="svc-web", slot=4, node_id="n1", state="running", container_id="ctr-web-4")
     lost = Task(id="task-web-5", service_id="svc-web", slot=5, node_id="n8", state="running", container_id="ctr-web-5")
     old = container("ctr-web-5", "web.5.task-web-5", "task-web-5", "svc-web", node_id="n8")
@@ -121,18 +123,18 @@ def snapshot() -> Snapshot:
         nodes=by_id(*nodes),
         tasks=by_id(*base.tasks.values(), far, lost),
         containers=by_id(*base.containers.values(), old, near),
-        links={name: standing[0] for name, standing in STANDING.items()},
+        links={name: status[0] for name, status in NODE_STATES.items()},
         listed=dict.fromkeys(Kind, NOW),
     )
 
 
-def moment(*questions: Question, state: Snapshot | None = None) -> RenderContext:
-    """The moment with how all nodes are reached, and questions that wait."""
+def context(*questions: Question, state: Snapshot | None = None) -> RenderContext:
+    """A render context with the SSH state of all nodes, and pending prompts."""
     return RenderContext(
         state or snapshot(),
         NOW,
         ssh_enabled=True,
-        reach={name: standing[1] for name, standing in STANDING.items()},
+        reach={name: status[1] for name, status in NODE_STATES.items()},
         ssh_prompts=tuple((question, 1) for question in questions),
     )
 

@@ -1,4 +1,4 @@
-"""An SSH server in this process that does what a test wants: kinds of login, refusals, limits, hanging."""
+"""A configurable in-process SSH server: login methods, refusals, limits and hangs."""
 
 from __future__ import annotations
 
@@ -37,14 +37,14 @@ class Rules:
     authorities: list[asyncssh.SSHKey] = field(default_factory=list)
     prompts: list[tuple[str, bool, str]] = field(default_factory=list)
     """Keyboard-interactive: (prompt, echo, right answer)."""
-    open_door: bool = False
+    no_auth: bool = False
     """No login is needed."""
     sockets: dict[str, str] = field(default_factory=dict)
     """Forwarded sockets: path there to path here; others are refused."""
     tcp: bool = True
     sessions: int = 10
     commands: dict[str, Callable[[asyncssh.SSHServerProcess[bytes]], Any]] = field(default_factory=dict)
-    """By the command's beginning; without one that fits it is "not found"."""
+    """By command prefix; any other command is "not found"."""
 
 
 @dataclass
@@ -61,17 +61,17 @@ class SshHost:
     commands: list[str] = field(default_factory=list)
     running: int = 0
     sessions: set[asyncio.Task[Any]] = field(default_factory=set)
-    """Commands under way: asyncio alone would let go of them."""
+    """Running commands; asyncio itself keeps only weak references to tasks."""
 
     def target(self, folder: Path, **changes: Any) -> SshTarget:
         """A target that leads here, its known_hosts in ``folder``."""
-        made = SshTarget(
+        target = SshTarget(
             host="127.0.0.1",
             port=self.port,
             user="ops",
             known_hosts=(str(folder / "known_hosts"),),
         )
-        return replace(made, **changes)
+        return replace(target, **changes)
 
     def known(self, folder: Path, host_key: asyncssh.SSHKey | None = None) -> Path:
         """Writes a known_hosts file that has this server's key, or another."""
@@ -110,7 +110,7 @@ class _Server(asyncssh.SSHServer):
         self._host.connections.remove(self._connection)
 
     def begin_auth(self, username: str) -> bool:
-        return not self._host.rules.open_door
+        return not self._host.rules.no_auth
 
     def public_key_auth_supported(self) -> bool:
         return bool(self._host.rules.keys or self._host.rules.authorities)
@@ -195,7 +195,7 @@ async def ssh_host(
         allow_scp=False,
         **options,
     )
-    host = SshHost(rules or Rules(open_door=True), acceptor.get_port(), used, acceptor)
+    host = SshHost(rules or Rules(no_auth=True), acceptor.get_port(), used, acceptor)
     try:
         yield host
     finally:
@@ -232,7 +232,7 @@ def dial_stdio(socket_path: str) -> Callable[[asyncssh.SSHServerProcess[bytes]],
     return act
 
 
-def says(*, stdout: str = "", stderr: str = "", status: int = 0) -> Callable[[asyncssh.SSHServerProcess[bytes]], Any]:
+def prints(*, stdout: str = "", stderr: str = "", status: int = 0) -> Callable[[asyncssh.SSHServerProcess[bytes]], Any]:
     """A command that writes and ends."""
 
     async def act(process: asyncssh.SSHServerProcess[bytes]) -> None:
@@ -243,13 +243,13 @@ def says(*, stdout: str = "", stderr: str = "", status: int = 0) -> Callable[[as
     return act
 
 
-class Person:
-    """Answers questions as told, and remembers what was asked."""
+class ScriptedUser:
+    """Gives scripted answers to prompts, and records the prompts."""
 
     def __init__(self, *answers: str | None, wait: bool = False) -> None:
         """With ``wait`` each question waits until ``go`` is set."""
         self.answers = list(answers)
-        self.asked: list[Question] = []
+        self.prompts: list[Question] = []
         self.withdrawn: list[Question] = []
         self.go = asyncio.Event()
         if not wait:
@@ -257,7 +257,7 @@ class Person:
 
     async def ask(self, question: Question) -> str | None:
         """The next answer; ``None`` when there are no more."""
-        self.asked.append(question)
+        self.prompts.append(question)
         try:
             await self.go.wait()
         except asyncio.CancelledError:

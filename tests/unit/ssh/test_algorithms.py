@@ -9,7 +9,7 @@ import pytest
 
 from backends.errors import Unreachable
 from tests.unit.ssh.ssh_double import ssh_host
-from tests.unit.ssh.test_link import a_pool
+from tests.unit.ssh.test_link import open_pool
 from tests.unit.ssh.test_resolve import resolver
 
 
@@ -18,13 +18,13 @@ from tests.unit.ssh.test_resolve import resolver
     [
         ("Ciphers", "ciphers", "unknown-cipher"),
         ("MACs", "macs", "unknown-mac"),
-        ("KexAlgorithms", "exchanges", "unknown-kex"),
+        ("KexAlgorithms", "kex_algorithms", "unknown-kex"),
         ("HostKeyAlgorithms", "host_key_types", "unknown-key"),
         ("HostKeyAlgorithms", "host_key_types", "ssh-ed25519-cert-v01@openssh.com"),
     ],
 )
 async def test_unusable_algorithms_connect_nowhere(tmp_path: Path, option: str, field: str, name: str) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, **{field: (name,)})) as link:
             with pytest.raises(Unreachable, match=f"{option} in the SSH configuration leaves no usable .*: {name}"):

@@ -1,4 +1,4 @@
-"""Reads of an engine straight on the channels of its SSH connection."""
+"""Engine reads sent directly over SSH channels."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ from tests.unit.ssh.ssh_double import Rules, ssh_host
 from tests.unit.ssh.test_transport import SOCKET, transported
 
 Pair = tuple[EngineDouble, SdkEngine]
-BOX, ROUTE = Key(Kind.CONTAINER, "c1"), "GET /containers/c1/json"
+CONTAINER, ROUTE = Key(Kind.CONTAINER, "c1"), "GET /containers/c1/json"
 OK = b"HTTP/1.1 200 OK\r\n"
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 
 
 @pytest.fixture
 async def pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Pair]:
-    """An engine behind SSH, for which no thread can be had."""
+    """An engine behind SSH, with the thread pool disabled."""
     monkeypatch.setattr(THREAD_POOL, "run", None)
-    async with engine_double() as double, ssh_host(Rules(open_door=True, sockets={SOCKET: double.socket_path})) as host:
+    async with engine_double() as double, ssh_host(Rules(no_auth=True, sockets={SOCKET: double.socket_path})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             engine = SdkEngine(transport)
@@ -38,26 +38,26 @@ async def pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
             await engine.aclose()
 
 
-def answers(double: EngineDouble, data: bytes, *, drop: bool = False, route: str = ROUTE) -> None:
-    async def answer(exchange: Exchange) -> None:
+def respond_with(double: EngineDouble, data: bytes, *, drop: bool = False, route: str = ROUTE) -> None:
+    async def respond(exchange: Exchange) -> None:
         await exchange.send(data)
         if drop:
             await exchange.drop()
 
-    double.on(route, answer)
+    double.on(route, respond)
 
 
 async def test_one_channel_serves_the_probe_and_all_reads_in_turn(pair: Pair) -> None:
     double, engine = pair
     with pytest.raises(NotFound):
-        await engine.inspect(BOX)
-    answers(double, CHUNKED + b"2\r\n[1\r\n1\r\n]\r\n0\r\n\r\n")
-    assert await engine.inspect(BOX) == [1]
+        await engine.inspect(CONTAINER)
+    respond_with(double, CHUNKED + b"2\r\n[1\r\n1\r\n]\r\n0\r\n\r\n")
+    assert await engine.inspect(CONTAINER) == [1]
     await engine.info()
     assert (double.connections, engine.budget.requests) == (1, 4)
 
 
-async def test_no_part_of_an_unusual_answer_is_taken_for_the_next(pair: Pair) -> None:
+async def test_unusual_response_does_not_leak_into_the_next(pair: Pair) -> None:
     double, engine = pair
     for data, drop in (
         (OK + b"Content-Length: 3\r\n\r\n[1]and more", False),
@@ -65,20 +65,20 @@ async def test_no_part_of_an_unusual_answer_is_taken_for_the_next(pair: Pair) ->
         (OK + b"Content-Encoding: gzip\r\n\r\n" + gzip.compress(b"[1]"), True),
         (OK + b"\r\n[1]", True),
     ):
-        answers(double, data, drop=drop)
-        assert await engine.inspect(BOX) == [1]
+        respond_with(double, data, drop=drop)
+        assert await engine.inspect(CONTAINER) == [1]
     assert double.connections == 4
 
 
-async def test_half_an_answer_is_a_loss(pair: Pair) -> None:
+async def test_truncated_response_raises_disconnected(pair: Pair) -> None:
     double, engine = pair
     for data in (b"", OK, b"no HTTP\r\n\r\n", OK + b"Content-Length: 9\r\n\r\n[1]", CHUNKED + b"3\r\n[1]\r\n"):
-        answers(double, data, drop=True)
+        respond_with(double, data, drop=True)
         with pytest.raises(Disconnected):
-            await engine.inspect(BOX)
+            await engine.inspect(CONTAINER)
 
 
-async def test_silence_counts_towards_the_limit_and_slowness_does_not(pair: Pair) -> None:
+async def test_timeout_applies_to_silence_not_to_slow_responses(pair: Pair) -> None:
     class Slow(Counter):
         @property
         def arriving(self) -> float:
@@ -97,10 +97,10 @@ async def test_silence_counts_towards_the_limit_and_slowness_does_not(pair: Pair
     assert (await engine._direct.get(engine._build_get("/late"), "it", 0.01, Slow())).body == b"late"
 
 
-async def test_events_come_and_their_end_is_a_loss(pair: Pair) -> None:
+async def test_end_of_event_stream_raises_disconnected(pair: Pair) -> None:
     double, engine = pair
     line = b'{"Type":"container","Action":"start","Actor":{"ID":"c1"},"time":1,"timeNano":1000000000}\n'
-    answers(double, CHUNKED + b"%x\r\n%s\r\n0\r\n\r\n" % (len(line), line), route="GET /events")
+    respond_with(double, CHUNKED + b"%x\r\n%s\r\n0\r\n\r\n" % (len(line), line), route="GET /events")
     async with engine.events(since=1.0) as batches:
         assert [event.action for event in await anext(batches)] == ["start"]
         with pytest.raises(Disconnected):
@@ -108,11 +108,11 @@ async def test_events_come_and_their_end_is_a_loss(pair: Pair) -> None:
     assert double.requests[-1].endswith("/events?since=1.000000000")
 
 
-async def test_events_that_are_left_close_their_channel(pair: Pair) -> None:
+async def test_leaving_event_stream_closes_its_channel(pair: Pair) -> None:
     closed = asyncio.Event()
 
     async def quiet(exchange: Exchange) -> None:
-        await exchange.begin_chunks()
+        await exchange.start_chunked()
         await exchange.hang()
         closed.set()
 

@@ -1,4 +1,4 @@
-"""known_hosts as OpenSSH reads and writes it: unknown, changed and revoked keys told apart."""
+"""known_hosts as OpenSSH reads and writes it: unknown, changed and revoked keys."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from tests.unit.ssh.ssh_double import key, rsa_key
 MINE = key("mine").convert_to_public()
 
 
-def line(made: asyncssh.SSHKey) -> str:
-    return " ".join(made.export_public_key("openssh").decode().split()[:2])
+def line(host_key: asyncssh.SSHKey) -> str:
+    return " ".join(host_key.export_public_key("openssh").decode().split()[:2])
 
 
 def target(folder: Path, **changes: object) -> SshTarget:
-    made = SshTarget(
+    base = SshTarget(
         host="worker", user="ops", known_hosts=(str(folder / "kh"),), system_known_hosts=(str(folder / "system"),)
     )
-    return replace(made, **changes)  # type: ignore[arg-type]
+    return replace(base, **changes)  # type: ignore[arg-type]
 
 
 def verdict(where: SshTarget, shown: asyncssh.SSHKey = MINE) -> HostKeyRefused | None:
@@ -45,7 +45,7 @@ def verdict(where: SshTarget, shown: asyncssh.SSHKey = MINE) -> HostKeyRefused |
         pytest.param(hash_name("worker"), id="hashed"),
     ],
 )
-def test_a_line_that_speaks_of_the_host(tmp_path: Path, names: str) -> None:
+def test_matching_host_patterns(tmp_path: Path, names: str) -> None:
     (tmp_path / "kh").write_text(f"{names} {line(MINE)}\n")
     assert verdict(target(tmp_path)) is None
 
@@ -57,7 +57,7 @@ def test_a_line_that_speaks_of_the_host(tmp_path: Path, names: str) -> None:
         pytest.param(hash_name("other"), id="hashed, of another"),
     ],
 )
-def test_a_line_that_does_not(tmp_path: Path, names: str) -> None:
+def test_non_matching_host_patterns(tmp_path: Path, names: str) -> None:
     (tmp_path / "kh").write_text(f"{names} {line(MINE)}\n")
     assert isinstance(verdict(target(tmp_path)), HostKeyUnknown)
 
@@ -67,7 +67,7 @@ def test_the_system_wide_file_counts_too(tmp_path: Path) -> None:
     assert verdict(target(tmp_path)) is None
 
 
-def test_no_file_at_all_knows_nothing(tmp_path: Path) -> None:
+def test_key_is_unknown_without_known_hosts_file(tmp_path: Path) -> None:
     error = verdict(target(tmp_path))
     assert isinstance(error, HostKeyUnknown)
     assert error.fingerprint == MINE.get_fingerprint()
@@ -87,12 +87,12 @@ def test_a_changed_key_names_the_line_of_the_old_one(tmp_path: Path) -> None:
 
 
 def test_a_key_of_another_type_is_a_change_as_well(tmp_path: Path) -> None:
-    # Otherwise whoever sits in between would show a type that is not known yet.
+    # Otherwise a man in the middle could present a key type that is not known yet.
     (tmp_path / "kh").write_text(f"worker {line(rsa_key('old'))}\n")
     assert isinstance(verdict(target(tmp_path)), HostKeyChanged)
 
 
-def test_known_types_are_asked_for_first_and_others_still_offered(tmp_path: Path) -> None:
+def test_known_key_types_are_preferred(tmp_path: Path) -> None:
     (tmp_path / "kh").write_text(f"worker {line(rsa_key('old'))}\n")
     algorithms = KnownHosts().trust(target(tmp_path)).algorithms(())
     assert algorithms[0].startswith("rsa-sha2")
@@ -112,7 +112,7 @@ def test_a_revoked_key(tmp_path: Path, names: str) -> None:
 
 
 @pytest.mark.parametrize("content", [None, b"SSHKRL\n\0rest"])
-def test_a_list_of_revoked_keys_that_cannot_be_read_trusts_nobody(tmp_path: Path, content: bytes | None) -> None:
+def test_unreadable_revocation_list_refuses_all_keys(tmp_path: Path, content: bytes | None) -> None:
     if content is not None:
         (tmp_path / "revoked").write_bytes(content)
     with pytest.raises(HostKeyRefused, match="revoked"):
@@ -131,13 +131,13 @@ def test_another_port_has_a_name_of_its_own(tmp_path: Path) -> None:
     assert isinstance(verdict(where), HostKeyUnknown)
 
 
-def test_an_alias_stands_for_the_host(tmp_path: Path) -> None:
+def test_host_key_alias_replaces_the_host_name(tmp_path: Path) -> None:
     (tmp_path / "kh").write_text(f"farm {line(MINE)}\n")
     assert verdict(target(tmp_path, host_key_alias="farm", port=2222)) is None
     assert isinstance(verdict(target(tmp_path)), HostKeyUnknown)
 
 
-def test_one_bad_line_does_not_take_the_others_with_it(tmp_path: Path) -> None:
+def test_malformed_lines_are_skipped(tmp_path: Path) -> None:
     (tmp_path / "kh").write_bytes(
         b"oneword\n\xff\xfe garbage\n@what worker x\nworker ssh-ed25519 notbase64\nworker unknown-type AAAA\n"
         + f"worker {line(MINE)}\n".encode()
@@ -163,7 +163,7 @@ AS_WRITTEN = {
 
 @pytest.mark.parametrize("how", AS_WRITTEN)
 @pytest.mark.parametrize("names", ["worker", "|"])
-def test_a_line_counts_however_it_was_written(tmp_path: Path, how: str, names: str) -> None:
+def test_entry_is_parsed_in_any_encoding_and_spacing(tmp_path: Path, how: str, names: str) -> None:
     write, file = AS_WRITTEN[how], tmp_path / "kh"
     names = hash_name("worker") if names == "|" else names
     file.write_bytes(write(f"{names} {line(MINE)}\n"))
@@ -179,12 +179,12 @@ def test_a_line_counts_however_it_was_written(tmp_path: Path, how: str, names: s
 
 
 @pytest.mark.parametrize("marker", ["@Revoked", "@revokd", "@revoked @cert-authority", "@cert-authority @revoked"])
-def test_a_marker_that_is_not_known_gives_no_trust(tmp_path: Path, marker: str) -> None:
+def test_unknown_marker_counts_as_revoked(tmp_path: Path, marker: str) -> None:
     (tmp_path / "kh").write_text(f"{marker} worker {line(MINE)}\nworker {line(MINE)}\n")
     assert isinstance(verdict(target(tmp_path)), HostKeyRevoked)
 
 
-def test_a_revoked_key_of_a_name_that_cannot_be_read_is_revoked_for_all(tmp_path: Path) -> None:
+def test_revocation_with_unreadable_name_applies_to_all_hosts(tmp_path: Path) -> None:
     (tmp_path / "kh").write_text(f"@revoked |1|cut {line(MINE)}\nworker {line(MINE)}\n")
     assert isinstance(verdict(target(tmp_path)), HostKeyRevoked)
 
@@ -194,7 +194,7 @@ def test_a_revoked_key_of_a_name_that_cannot_be_read_is_revoked_for_all(tmp_path
     [line(MINE)[:-9], line(MINE).split()[1], "ssh-ed25519", "", "ssh-new AAAAB3NzaC1uZXc="],
     ids=lambda text: text[:11],
 )
-def test_a_known_key_that_cannot_be_read_is_not_an_unknown_one(tmp_path: Path, known: str) -> None:
+def test_unreadable_known_key_counts_as_changed(tmp_path: Path, known: str) -> None:
     (tmp_path / "kh").write_text(f"worker {known}\n")
     error = verdict(target(tmp_path))
     assert isinstance(error, HostKeyChanged)
@@ -205,7 +205,7 @@ def test_a_known_key_that_cannot_be_read_is_not_an_unknown_one(tmp_path: Path, k
 @pytest.mark.parametrize(
     "revoked", [line(MINE)[:-9], line(MINE).split()[1], "ssh-ed25591 AAAA", "worker"], ids=lambda text: text[:11]
 )
-def test_a_revoked_key_that_cannot_be_read_may_be_any(tmp_path: Path, revoked: str) -> None:
+def test_unreadable_revoked_key_refuses_all_keys(tmp_path: Path, revoked: str) -> None:
     (tmp_path / "kh").write_text(f"worker {line(MINE)}\n@revoked * {revoked}\n")
     with pytest.raises(HostKeyRefused, match=r"Line 2 of .*kh revokes a key that cannot be read"):
         verdict(target(tmp_path))
@@ -215,20 +215,20 @@ def test_a_revoked_key_that_cannot_be_read_may_be_any(tmp_path: Path, revoked: s
         verdict(target(tmp_path, revoked_keys=(str(tmp_path / "revoked"),)))
 
 
-def test_a_revoked_key_of_a_type_that_no_host_can_show_here_is_no_hindrance(tmp_path: Path) -> None:
+def test_revoked_key_of_unsupported_type_is_ignored(tmp_path: Path) -> None:
     (tmp_path / "kh").write_text(f"worker {line(MINE)}\n@revoked * ssh-new AAAAB3NzaC1uZXc=\n")
     assert verdict(target(tmp_path)) is None
 
 
 @pytest.mark.parametrize("what", ["folder", "circle"])
-def test_a_file_that_is_there_and_cannot_be_read_makes_no_key_unknown(tmp_path: Path, what: str) -> None:
+def test_unreadable_known_hosts_does_not_make_key_unknown(tmp_path: Path, what: str) -> None:
     if what == "folder":
         (tmp_path / "kh").mkdir()
     else:
         (tmp_path / "kh").symlink_to("kh")
-    with pytest.raises(Unreachable, match=r"cannot be checked: .*kh: "):
+    with pytest.raises(Unreachable, match=r"Cannot verify the host key of .*: .*kh: "):
         verdict(target(tmp_path))
-    # THEN also not one beside an authority
+    # THEN not even with a certificate authority
     (tmp_path / "system").write_text(f"@cert-authority worker {line(key('ca'))}\n")
     assert type(verdict(target(tmp_path))) is HostKeyRefused
     # AND what is known elsewhere counts, as for ssh
@@ -252,11 +252,11 @@ def test_a_remembered_key_is_found_by_us_and_by_ssh(tmp_path: Path, hash_it: boo
     assert (tmp_path / "ssh" / "kh").stat().st_mode & 0o777 == 0o600
     assert ("worker" in (tmp_path / "ssh" / "kh").read_text()) is not hash_it
     if shutil.which("ssh-keygen"):
-        found = ["ssh-keygen", "-F", "[worker]:2222", "-f", str(tmp_path / "ssh" / "kh")]
-        assert subprocess.run(found, capture_output=True).returncode == 0
+        command = ["ssh-keygen", "-F", "[worker]:2222", "-f", str(tmp_path / "ssh" / "kh")]
+        assert subprocess.run(command, capture_output=True).returncode == 0
 
 
-def test_it_is_appended_on_a_line_of_its_own_and_the_mode_stays(tmp_path: Path) -> None:
+def test_key_is_appended_on_new_line_and_mode_is_kept(tmp_path: Path) -> None:
     (tmp_path / "kh").write_text(f"other {line(key('old'))}")
     os.chmod(tmp_path / "kh", 0o644)
     remember(target(tmp_path), line(MINE))
@@ -265,13 +265,13 @@ def test_it_is_appended_on_a_line_of_its_own_and_the_mode_stays(tmp_path: Path) 
 
 
 @pytest.mark.parametrize("path", ["/dev/null", "/proc/nothing/kh"])
-def test_where_nothing_can_be_kept_it_is_said(tmp_path: Path, path: str) -> None:
-    with pytest.raises(Unreachable, match="cannot be remembered"):
+def test_unwritable_known_hosts_is_reported(tmp_path: Path, path: str) -> None:
+    with pytest.raises(Unreachable, match="Cannot save the key"):
         remember(target(tmp_path, known_hosts=(path,)), line(MINE))
 
 
 @pytest.mark.parametrize("alias", ["a b", "a,b", "*", "!a", "@revoked", "a\nb"])
-def test_a_name_that_would_be_read_differently_is_not_written(tmp_path: Path, alias: str) -> None:
+def test_alias_with_special_characters_is_not_written(tmp_path: Path, alias: str) -> None:
     with pytest.raises(Unreachable):
         remember(target(tmp_path, host_key_alias=alias), line(MINE))
     assert not (tmp_path / "kh").exists()
@@ -282,7 +282,7 @@ def test_addresses_are_names_as_well(names: str) -> None:
     assert matches(names, "10.0.0.7")
 
 
-def test_a_host_is_matched_with_the_lines_that_may_concern_it_in_their_order() -> None:
+def test_candidate_entries_keep_file_order() -> None:
     names = ["other", "work*", hash_name("worker"), hash_name("other"), "a,WORKER,worker", "|1|damaged"]
     file = _File(HostKeyEntry("file", line, "", name, "") for line, name in enumerate(names))
     assert [entry.line for entry in file.candidates("Worker")] == [1, 2, 4, 5]

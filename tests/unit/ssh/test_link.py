@@ -1,4 +1,4 @@
-"""Connections: shared, counted, bounded, strict about host keys, and back after a loss."""
+"""SSH connections: sharing, limits, host key checks and reconnects."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ from backends.ssh.pool import SshPool
 from backends.ssh.questions import YES, QuestionKind
 from backends.ssh.report import LinkPhase
 from backends.ssh.target import SshTarget
-from tests.unit.ssh.ssh_double import Person, Rules, key, rsa_key, ssh_host, until
+from tests.unit.ssh.ssh_double import Rules, ScriptedUser, key, rsa_key, ssh_host, until
 
 
 @contextlib.asynccontextmanager
-async def a_pool(person: Person | None = None, **options: int) -> AsyncIterator[SshPool]:
-    pool = SshPool(person, **options)
+async def open_pool(prompter: ScriptedUser | None = None, **options: int) -> AsyncIterator[SshPool]:
+    pool = SshPool(prompter, **options)
     try:
         yield pool
     finally:
@@ -44,11 +44,11 @@ async def a_pool(person: Person | None = None, **options: int) -> AsyncIterator[
 
 
 async def test_one_connection_is_shared_and_closed_with_its_last_user(tmp_path: Path) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path)
         target = host.target(tmp_path)
         async with pool.lease(target) as one:
-            async with pool.lease(replace(target, origin="said by somebody else")) as two:
+            async with pool.lease(replace(target, origin="another source")) as two:
                 assert one is two
                 first, second = await asyncio.gather(one.connect(), two.connect())
                 assert first is second
@@ -59,12 +59,12 @@ async def test_one_connection_is_shared_and_closed_with_its_last_user(tmp_path: 
 
 
 @pytest.mark.parametrize(("cipher", "empty"), [("aes128-gcm@openssh.com", False), ("aes128-cbc", True)])
-async def test_a_packet_is_not_logged_and_follows_an_empty_one_with_cbc_alone(
+async def test_packets_are_not_logged_and_only_cbc_sends_empty_ones(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cipher: str, empty: bool
 ) -> None:
     logged = []
-    monkeypatch.setattr(SSHLogger, "packet", lambda *words: logged.append(words))
-    async with ssh_host(encryption_algs=[cipher]) as host, a_pool() as pool:
+    monkeypatch.setattr(SSHLogger, "packet", lambda *args: logged.append(args))
+    async with ssh_host(encryption_algs=[cipher]) as host, open_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path, ciphers=(cipher,))) as link:
             connection = await link.connect()
@@ -74,26 +74,26 @@ async def test_a_packet_is_not_logged_and_follows_an_empty_one_with_cbc_alone(
     assert not logged
 
 
-async def test_no_more_than_so_many_are_opened_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    now = most = 0
+async def test_concurrent_handshakes_are_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    now = peak = 0
     greet = attempt.Attempt._handshake
 
     async def counted(self: attempt.Attempt, *args: object) -> object:
-        nonlocal now, most
+        nonlocal now, peak
         now += 1
-        most = max(most, now)
+        peak = max(peak, now)
         try:
             return await greet(self, *args)  # type: ignore[arg-type]
         finally:
             now -= 1
 
     monkeypatch.setattr(attempt.Attempt, "_handshake", counted)
-    async with ssh_host() as host, a_pool(max_concurrent=3) as pool, contextlib.AsyncExitStack() as stack:
+    async with ssh_host() as host, open_pool(max_concurrent=3) as pool, contextlib.AsyncExitStack() as stack:
         host.known(tmp_path)
         targets = [host.target(tmp_path, user=f"user{number}") for number in range(12)]
         links = [await stack.enter_async_context(pool.lease(target)) for target in targets]
         await asyncio.gather(*(link.connect() for link in links))
-        assert most == 3
+        assert peak == 3
 
 
 # -- host keys ----------------------------------------------------------------------------------------------
@@ -101,7 +101,7 @@ async def test_no_more_than_so_many_are_opened_at_once(tmp_path: Path, monkeypat
 
 async def test_an_unknown_key_is_refused_and_nothing_is_sent(tmp_path: Path) -> None:
     rules = Rules(passwords={"ops": "secret"})
-    async with ssh_host(rules) as host, a_pool() as pool, pool.lease(host.target(tmp_path)) as link:
+    async with ssh_host(rules) as host, open_pool() as pool, pool.lease(host.target(tmp_path)) as link:
         with pytest.raises(HostKeyUnknown) as caught:
             await link.connect()
         assert caught.value.fingerprint == host.host_key.get_fingerprint()
@@ -111,64 +111,64 @@ async def test_an_unknown_key_is_refused_and_nothing_is_sent(tmp_path: Path) -> 
     assert not (tmp_path / "known_hosts").exists()
 
 
-async def test_an_unknown_key_is_asked_about_remembered_and_checked_again(tmp_path: Path) -> None:
-    person = Person(YES)
-    async with ssh_host() as host, a_pool(person) as pool:
+async def test_unknown_key_is_confirmed_saved_and_rechecked(tmp_path: Path) -> None:
+    prompter = ScriptedUser(YES)
+    async with ssh_host() as host, open_pool(prompter) as pool:
         async with pool.lease(host.target(tmp_path)) as link:
             await link.connect()
-        (question,) = person.asked
+        (question,) = prompter.prompts
         assert (question.kind, question.fingerprint) == (QuestionKind.HOST_KEY, host.host_key.get_fingerprint())
         assert question.files == (str(tmp_path / "known_hosts"),)
         # AND never asked again
         async with pool.lease(host.target(tmp_path)) as link:
             await link.connect()
-    assert len(person.asked) == 1
+    assert len(prompter.prompts) == 1
     assert (tmp_path / "known_hosts").read_text().startswith(f"[127.0.0.1]:{host.port} ssh-ed25519 ")
 
 
-async def test_a_key_that_cannot_be_written_down_is_asked_about_once(tmp_path: Path) -> None:
-    person = Person(YES, YES)
-    async with ssh_host() as host, a_pool(person) as pool, contextlib.AsyncExitStack() as stack:
+async def test_unsavable_key_is_prompted_once(tmp_path: Path) -> None:
+    prompter = ScriptedUser(YES, YES)
+    async with ssh_host() as host, open_pool(prompter) as pool, contextlib.AsyncExitStack() as stack:
         target = host.target(tmp_path, known_hosts=("/dev/null",))
         link = await stack.enter_async_context(pool.lease(target))
-        with pytest.raises(Unreachable, match="cannot be remembered"):
+        with pytest.raises(Unreachable, match="Cannot save the key"):
             await link.connect()
         with pytest.raises(HostKeyUnknown) as caught:
             await link.connect()
-        # AND why it is still unknown is said at each try, not only at the one that asked
-        assert "cannot be remembered" in caught.value.hint
-    assert len(person.asked) == 1
+        # AND every later attempt also reports why it is still unknown
+        assert "Cannot save the key" in caught.value.hint
+    assert len(prompter.prompts) == 1
 
 
 @pytest.mark.parametrize("answer", [None, "no", ""])
-async def test_whatever_is_not_yes_refuses_an_unknown_key(tmp_path: Path, answer: str | None) -> None:
-    person = Person(answer, YES)
-    async with ssh_host() as host, a_pool(person) as pool, pool.lease(host.target(tmp_path)) as link:
+async def test_any_answer_but_yes_refuses_unknown_key(tmp_path: Path, answer: str | None) -> None:
+    prompter = ScriptedUser(answer, YES)
+    async with ssh_host() as host, open_pool(prompter) as pool, pool.lease(host.target(tmp_path)) as link:
         for _ in range(3):
             with pytest.raises(HostKeyUnknown):
                 await link.connect()
-        assert len(person.asked) == 1
+        assert len(prompter.prompts) == 1
         assert not (tmp_path / "known_hosts").exists()
         pool.allow()
         await link.connect()
 
 
 async def test_one_question_for_two_logins_on_one_host(tmp_path: Path) -> None:
-    person = Person(YES, wait=True)
-    async with ssh_host() as host, a_pool(person) as pool:
+    prompter = ScriptedUser(YES, wait=True)
+    async with ssh_host() as host, open_pool(prompter) as pool:
         one, two = host.target(tmp_path), host.target(tmp_path, user="other")
         async with pool.lease(one) as first, pool.lease(two) as second:
             both = asyncio.gather(first.connect(), second.connect())
             await until(lambda: sum(waiters for _, waiters in pool.answers.waiting) == 2)
-            person.go.set()
+            prompter.go.set()
             await both
-    assert len(person.asked) == 1
+    assert len(prompter.prompts) == 1
     assert len((tmp_path / "known_hosts").read_text().splitlines()) == 1
 
 
-async def test_a_changed_key_is_never_asked_about(tmp_path: Path) -> None:
-    person = Person(YES, "x")
-    async with ssh_host(Rules(passwords={"ops": "x"})) as host, a_pool(person) as pool:
+async def test_changed_key_is_refused_without_prompt(tmp_path: Path) -> None:
+    prompter = ScriptedUser(YES, "x")
+    async with ssh_host(Rules(passwords={"ops": "x"})) as host, open_pool(prompter) as pool:
         path = host.known(tmp_path, key("old"))
         async with pool.lease(host.target(tmp_path)) as link:
             for _ in range(2):
@@ -181,11 +181,11 @@ async def test_a_changed_key_is_never_asked_about(tmp_path: Path) -> None:
             path.unlink()
             await link.connect()
     assert host.logins == ["password"]
-    assert [question.kind for question in person.asked] == [QuestionKind.HOST_KEY, QuestionKind.PASSWORD]
+    assert [question.kind for question in prompter.prompts] == [QuestionKind.HOST_KEY, QuestionKind.PASSWORD]
 
 
-async def test_a_host_that_has_only_another_type_of_key_now(tmp_path: Path) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+async def test_different_key_type_counts_as_changed(tmp_path: Path) -> None:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path, rsa_key("old"))
         async with pool.lease(host.target(tmp_path)) as link:
             with pytest.raises(HostKeyChanged):
@@ -193,7 +193,7 @@ async def test_a_host_that_has_only_another_type_of_key_now(tmp_path: Path) -> N
 
 
 async def test_a_revoked_key(tmp_path: Path) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+    async with ssh_host() as host, open_pool() as pool:
         line = " ".join(host.host_key.export_public_key("openssh").decode().split()[:2])
         (tmp_path / "known_hosts").write_text(f"@revoked * {line}\n")
         host.known(tmp_path)
@@ -208,7 +208,7 @@ async def test_a_host_certificate(tmp_path: Path, authority: str) -> None:
     line = " ".join(key(authority).export_public_key("openssh").decode().split()[:2])
     (tmp_path / "known_hosts").write_text(f"@cert-authority 127.0.0.1,[127.0.0.1]:* {line}\n")
     served = ssh_host(server_host_certs=[certificate])
-    async with served as host, a_pool() as pool, pool.lease(host.target(tmp_path)) as link:
+    async with served as host, open_pool() as pool, pool.lease(host.target(tmp_path)) as link:
         if authority == "ca":
             await link.connect()
         else:
@@ -216,11 +216,11 @@ async def test_a_host_certificate(tmp_path: Path, authority: str) -> None:
                 await link.connect()
 
 
-# -- what can be wrong --------------------------------------------------------------------------------------
+# -- connection errors -------------------------------------------------------------------------------------
 
 
 async def problem(target: SshTarget) -> BackendError:
-    async with a_pool() as pool, pool.lease(target) as link:
+    async with open_pool() as pool, pool.lease(target) as link:
         with pytest.raises(BackendError) as caught:
             await link.connect()
         assert link.report.problem is caught.value
@@ -230,34 +230,34 @@ async def problem(target: SshTarget) -> BackendError:
 
 
 def free_port() -> int:
-    with socket.socket() as made:
-        made.bind(("127.0.0.1", 0))
-        return int(made.getsockname()[1])
+    with socket.socket() as sock:
+        sock.bind(("127.0.0.1", 0))
+        return int(sock.getsockname()[1])
 
 
-async def test_nobody_listens(tmp_path: Path) -> None:
+async def test_connection_refused(tmp_path: Path) -> None:
     error = await problem(SshTarget(host="127.0.0.1", port=free_port(), user="ops"))
     assert isinstance(error, Unreachable)
     assert "refuses connections" in str(error)
 
 
-async def test_a_name_that_does_not_exist() -> None:
+async def test_unresolvable_host_name() -> None:
     error = await problem(SshTarget(host="no-such-host.invalid", user="ops"))
     assert isinstance(error, (Unreachable, TimedOut))
     assert "no-such-host.invalid" in str(error)
 
 
-async def test_a_machine_that_takes_connections_and_never_answers(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_greeting_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(attempt, "GREETING_TIMEOUT", 0.3)
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         listener.listen()
         error = await problem(SshTarget(host="127.0.0.1", port=listener.getsockname()[1], user="ops"))
     assert isinstance(error, TimedOut)
-    assert "never answers" in str(error)
+    assert "never responds" in str(error)
 
 
-async def test_a_machine_that_does_not_even_take_them(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_connect_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(attempt, "CONNECT_TIMEOUT", 0.3)
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
@@ -270,11 +270,11 @@ async def test_a_machine_that_does_not_even_take_them(monkeypatch: pytest.Monkey
                 client.connect_ex(("127.0.0.1", port))
             error = await problem(SshTarget(host="127.0.0.1", port=port, user="ops"))
     assert isinstance(error, TimedOut)
-    assert "No answer" in str(error)
+    assert "No response" in str(error)
 
 
 @pytest.mark.parametrize("greeting", [b"", b"HTTP/1.1 400 Bad Request\r\n\r\n", b"\xff" * 400_000])
-async def test_something_else_listens(greeting: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_non_ssh_server(greeting: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(attempt, "GREETING_TIMEOUT", 2.0)
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -289,13 +289,13 @@ async def test_something_else_listens(greeting: bytes, monkeypatch: pytest.Monke
     server.close()
 
 
-async def test_the_first_address_that_answers_is_taken() -> None:
+async def test_first_responding_address_is_used() -> None:
     server = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", 0)
     good = server.sockets[0].getsockname()
     refused = ("127.0.0.1", free_port())
-    made = await dial.dial([(2, 1, 6, "", refused), (2, 1, 6, "", good)], 5.0)
-    assert made.getpeername() == good
-    made.close()
+    sock = await dial.dial([(2, 1, 6, "", refused), (2, 1, 6, "", good)], 5.0)
+    assert sock.getpeername() == good
+    sock.close()
     with pytest.raises(ConnectionRefusedError):
         await dial.dial([(2, 1, 6, "", refused)], 5.0)
     server.close()
@@ -304,8 +304,8 @@ async def test_the_first_address_that_answers_is_taken() -> None:
 # -- hops ---------------------------------------------------------------------------------------------------
 
 
-async def test_a_hop_is_logged_in_by_itself_and_shared(tmp_path: Path) -> None:
-    async with ssh_host(host_key=key("gate")) as gate, ssh_host() as inner, a_pool() as pool:
+async def test_jump_host_has_its_own_login_and_is_shared(tmp_path: Path) -> None:
+    async with ssh_host(host_key=key("gate")) as gate, ssh_host() as inner, open_pool() as pool:
         gate.known(tmp_path)
         inner.known(tmp_path)
         hop = gate.target(tmp_path, user="guard")
@@ -321,13 +321,13 @@ async def test_a_hop_is_logged_in_by_itself_and_shared(tmp_path: Path) -> None:
         await until(lambda: not gate.connections and not inner.connections)
 
 
-async def test_a_hop_that_lets_us_in_frees_those_who_were_stopped_at_it(tmp_path: Path) -> None:
-    # GIVEN a machine behind a hop at which nobody gave the password
-    person = Person(None, "secret")
+async def test_jump_host_login_unblocks_hosts_behind_it(tmp_path: Path) -> None:
+    # GIVEN a machine behind a jump host whose password prompt was declined
+    prompter = ScriptedUser(None, "secret")
     async with (
         ssh_host(Rules(passwords={"ops": "secret"}), host_key=key("gate")) as gate,
         ssh_host() as inner,
-        a_pool(person) as pool,
+        open_pool(prompter) as pool,
     ):
         gate.known(tmp_path)
         inner.known(tmp_path)
@@ -335,34 +335,34 @@ async def test_a_hop_that_lets_us_in_frees_those_who_were_stopped_at_it(tmp_path
         async with pool.lease(inner.target(tmp_path, jump=(hop,))) as behind, pool.lease(hop) as before:
             with pytest.raises(AuthRefused):
                 await behind.connect()
-            # WHEN a person has the hop tried again, and only that
+            # WHEN the user retries only the jump host
             pool.allow(hop)
             await before.connect()
-            # THEN what is behind it may be tried again too, without anybody saying so
+            # THEN the machine behind it can be retried too
             await behind.connect()
             assert behind.report.phase is LinkPhase.UP
 
 
 async def test_a_hops_host_key_is_checked_too(tmp_path: Path) -> None:
-    person = Person(None)
-    async with ssh_host(host_key=key("gate")) as gate, ssh_host() as inner, a_pool(person) as pool:
+    prompter = ScriptedUser(None)
+    async with ssh_host(host_key=key("gate")) as gate, ssh_host() as inner, open_pool(prompter) as pool:
         inner.known(tmp_path)
         async with pool.lease(inner.target(tmp_path, jump=(gate.target(tmp_path),))) as link:
             with pytest.raises(HostKeyUnknown):
                 await link.connect()
-    assert person.asked[0].wanted_by == f"ops@127.0.0.1:{gate.port}"
+    assert prompter.prompts[0].wanted_by == f"ops@127.0.0.1:{gate.port}"
 
 
 async def test_a_hop_that_forwards_nothing(tmp_path: Path) -> None:
-    async with ssh_host(Rules(open_door=True, tcp=False), key("gate")) as gate, ssh_host() as inner:
+    async with ssh_host(Rules(no_auth=True, tcp=False), key("gate")) as gate, ssh_host() as inner:
         gate.known(tmp_path)
         inner.known(tmp_path)
         error = await problem(inner.target(tmp_path, jump=(gate.target(tmp_path),)))
-    assert "does not connect through" in str(error)
+    assert "cannot forward to" in str(error)
 
 
 async def test_a_proxy_command(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path)
         relay = tmp_path / "relay.py"
         relay.write_text(
@@ -387,8 +387,8 @@ async def test_a_proxy_command_that_fails_is_quoted() -> None:
 # -- loss and return ----------------------------------------------------------------------------------------
 
 
-async def test_a_lost_connection_comes_back_unaided(tmp_path: Path) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+async def test_lost_connection_reconnects_automatically(tmp_path: Path) -> None:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             first = await link.connect()
@@ -399,8 +399,8 @@ async def test_a_lost_connection_comes_back_unaided(tmp_path: Path) -> None:
             assert await link.connect() is not first
 
 
-async def test_while_a_machine_is_away_it_is_tried_again_and_that_is_said(tmp_path: Path) -> None:
-    async with a_pool() as pool, contextlib.AsyncExitStack() as stack:
+async def test_lost_machine_is_retried_and_reported(tmp_path: Path) -> None:
+    async with open_pool() as pool, contextlib.AsyncExitStack() as stack:
         async with ssh_host() as host:
             host.known(tmp_path)
             link = await stack.enter_async_context(pool.lease(host.target(tmp_path)))
@@ -413,8 +413,8 @@ async def test_while_a_machine_is_away_it_is_tried_again_and_that_is_said(tmp_pa
             await until(lambda: link.report.phase is LinkPhase.UP)
 
 
-async def test_a_loss_whose_return_is_refused_ends_the_trying(tmp_path: Path) -> None:
-    async with ssh_host(Rules(passwords={"ops": "x"})) as host, a_pool(Person("x")) as pool:
+async def test_refused_reconnect_stops_retries(tmp_path: Path) -> None:
+    async with ssh_host(Rules(passwords={"ops": "x"})) as host, open_pool(ScriptedUser("x")) as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             await link.connect()
@@ -427,7 +427,7 @@ async def test_a_loss_whose_return_is_refused_ends_the_trying(tmp_path: Path) ->
 
 
 async def test_a_closed_link_is_not_opened_again(tmp_path: Path) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             await link.connect()
@@ -435,7 +435,7 @@ async def test_a_closed_link_is_not_opened_again(tmp_path: Path) -> None:
             await link.connect()
 
 
-async def test_closing_never_hangs_on_one_that_is_being_opened() -> None:
+async def test_close_does_not_hang_during_handshake() -> None:
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         listener.listen()
@@ -450,7 +450,7 @@ async def test_closing_never_hangs_on_one_that_is_being_opened() -> None:
 
 
 async def test_nothing_is_written_to_the_terminal(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             await link.connect()
@@ -460,26 +460,24 @@ async def test_nothing_is_written_to_the_terminal(tmp_path: Path, capfd: pytest.
     assert (out, err) == ("", "")
 
 
-async def test_a_machine_that_falls_silent_is_lost_also_while_it_is_written_to(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async with ssh_host() as host, a_pool() as pool:
+async def test_unresponsive_connection_is_dropped_and_reopened(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with ssh_host() as host, open_pool() as pool:
         host.known(tmp_path)
         async with pool.lease(host.target(tmp_path)) as link:
             first = await link.connect()
             problems: list[str] = []
             link.on_change(lambda: problems.append(str(link.report.problem or "")))
-            # WHEN the kernel has heard nothing for longer than a living machine is quiet
+            # WHEN the kernel has received nothing for longer than the dead link timeout
             with monkeypatch.context() as patched:
                 patched.setattr(dial, "seconds_since_received", lambda _: dial.DEAD_LINK_TIMEOUT + 1)
                 await until(lambda: not link.is_connected)
             # THEN the connection is given up, and comes back
-            assert any("does not answer any more" in problem for problem in problems)
+            assert any("stopped responding" in problem for problem in problems)
             await until(lambda: link.is_connected)
             assert await link.connect() is not first
 
 
-async def test_silence_is_what_the_kernel_says() -> None:
+async def test_idle_time_comes_from_the_kernel() -> None:
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
         socket.create_connection(listener.getsockname()) as here,
@@ -492,8 +490,8 @@ async def test_silence_is_what_the_kernel_says() -> None:
         assert dial.seconds_since_received(other) == 0.0
 
 
-def test_the_kernel_is_told_to_watch() -> None:
-    with socket.socket() as made:
-        if dial.enable_keepalive(made):
-            assert made.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == int(dial.DEAD_LINK_TIMEOUT * 1000)
-        assert made.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE) == 1
+def test_keepalive_sets_socket_options() -> None:
+    with socket.socket() as sock:
+        if dial.enable_keepalive(sock):
+            assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == int(dial.DEAD_LINK_TIMEOUT * 1000)
+        assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE) == 1

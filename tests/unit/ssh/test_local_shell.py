@@ -32,7 +32,7 @@ async def until(shell: LocalShell, text: bytes) -> bytes:
     return seen
 
 
-async def test_it_has_a_terminal_of_the_size_that_follows_the_window(shell: LocalShell) -> None:
+async def test_terminal_size_follows_the_window(shell: LocalShell) -> None:
     # WHEN its terminal is asked for its size
     await shell.write(b"stty size\n")
     # THEN it is that of ours
@@ -44,7 +44,7 @@ async def test_it_has_a_terminal_of_the_size_that_follows_the_window(shell: Loca
     await until(shell, b"50 132")
 
 
-async def test_it_is_a_login_shell_whose_keys_reach_what_runs_there(shell: LocalShell) -> None:
+async def test_login_shell_passes_ctrl_c_to_its_child(shell: LocalShell) -> None:
     await shell.write(b"echo name=$0\n")
     await until(shell, b"name=-sh")
     # WHEN something that never ends is interrupted
@@ -62,7 +62,7 @@ async def test_it_is_a_login_shell_whose_keys_reach_what_runs_there(shell: Local
                         seen += await shell.read()
 
 
-async def test_ctrl_c_works_also_where_we_were_started_with_it_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_ctrl_c_works_when_sigint_was_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN that we were started in the background of a script
     monkeypatch.setenv("SHELL", "/bin/sh")
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -78,7 +78,7 @@ async def test_ctrl_c_works_also_where_we_were_started_with_it_ignored(monkeypat
     await shell.close()
 
 
-async def test_its_end_and_exit_code_are_told(shell: LocalShell) -> None:
+async def test_exit_code_is_reported(shell: LocalShell) -> None:
     await shell.write(b"exit 7\n")
     async with asyncio.timeout(30):
         while await shell.read():
@@ -94,7 +94,7 @@ async def test_all_bytes_pass(shell: LocalShell) -> None:
     assert [int(word) for word in seen.partition(b"255")[0].split()] + [255] == list(range(256))
 
 
-async def test_what_does_not_heed_the_hang_up_is_killed() -> None:
+async def test_command_ignoring_sighup_is_killed() -> None:
     # GIVEN a command that ignores that its terminal goes away
     shell = await open_local_shell("trap '' HUP; echo there; while :; do sleep 1; done")
     await until(shell, b"there")
@@ -108,7 +108,7 @@ async def test_what_does_not_heed_the_hang_up_is_killed() -> None:
         await shell.write(b"x")
 
 
-async def test_a_shell_that_cannot_be_started_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_shell_start_failure_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("backends.local_machine.login_shell", lambda: "/nowhere/sh")
     with pytest.raises(Unreachable, match="/nowhere/sh cannot be started here: No such file"):
         await open_local_shell("")

@@ -1,4 +1,4 @@
-"""The mapping of a node: what the form takes, and how it is written into the configuration file."""
+"""A node's SSH settings: form validation, and saving them to the configuration file."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from tui.text.span import joined
 
 
 @pytest.mark.parametrize(
-    ("field", "value", "right"),
+    ("field", "value", "valid"),
     [
         ("host", "10.20.1.23", True),
         ("host", "fd00::1", True),
@@ -52,11 +52,11 @@ from tui.text.span import joined
         ("key", __file__, True),
     ],
 )
-def test_a_field_says_what_would_be_right(field: str, value: str, right: bool) -> None:
+def test_field_validation(field: str, value: str, valid: bool) -> None:
     draft = MappingDraft("worker-1").with_value(field, value)
-    assert bool(problem(draft, field)) is not right
-    assert first_problem(draft) == ("" if right else field)
-    if not right:
+    assert bool(problem(draft, field)) is not valid
+    assert first_problem(draft) == ("" if valid else field)
+    if not valid:
         with pytest.raises(ValueError, match=r"\."):
             mapping(draft)
 
@@ -69,23 +69,23 @@ def test_a_field_says_what_would_be_right(field: str, value: str, right: bool) -
         NodeMapping(sudo=False),
     ],
 )
-def test_a_mapping_comes_back_from_its_draft(known: NodeMapping) -> None:
+def test_mapping_round_trips_through_draft(known: NodeMapping) -> None:
     assert mapping(draft_of("worker-1", known)) == known
 
 
-def test_an_entry_leaves_out_what_is_empty() -> None:
+def test_entry_omits_empty_fields() -> None:
     draft = MappingDraft("worker-1", user="ops", port="2222", sudo="no")
     assert entry(draft) == {"user": "ops", "port": 2222, "sudo": False}
     assert entry(MappingDraft("worker-1")) == {}
 
 
-def test_the_line_by_hand_has_all_of_it() -> None:
+def test_ssh_command_includes_all_settings() -> None:
     draft = MappingDraft("worker-1", user="ops", port="2222", key="~/.ssh/id", jump="gate", sudo="yes")
     line = ssh_line(draft, world.target("10.0.0.3"), "worker-3")
     assert line == "ssh -i '~/.ssh/id' -p 2222 -J gate ops@10.0.0.3 sudo -n docker system dial-stdio"
 
 
-def test_an_entry_may_be_for_all_nodes_alike() -> None:
+def test_entry_names_include_a_wildcard() -> None:
     assert entries_for("worker-3", {}, "") == ("worker-3", "worker-*")
     assert entries_for("gate", {}, "g*") == ("g*", "gate")
 
@@ -102,7 +102,7 @@ def test_saving_keeps_comments_and_all_else(tmp_path: Path) -> None:
     # WHEN one entry is changed and another one made
     save_node(path, "worker-1", {"user": "ops2", "port": 22})
     save_node(path, "worker-*", {"sudo": True})
-    # THEN nothing else is another, the mode included
+    # THEN nothing else changes, including the mode
     after = path.read_text()
     head = before[: before.index('[nodes."worker-1"]')]
     assert after.startswith(head)
@@ -139,7 +139,7 @@ def test_a_new_file_is_for_its_owner_only(tmp_path: Path) -> None:
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_file_behind_a_link_is_written_where_it_lies(tmp_path: Path) -> None:
+def test_symlinked_file_is_written_at_its_target(tmp_path: Path) -> None:
     real = tmp_path / "dotfiles.toml"
     real.write_text("theme = 'dark'\n")
     path = tmp_path / "config.toml"
@@ -150,8 +150,7 @@ def test_a_file_behind_a_link_is_written_where_it_lies(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["this is = = no TOML", "nodes = 5\n"])
-def test_a_broken_file_is_left_alone(tmp_path: Path, text: str) -> None:
-    # GIVEN a file that is not what we write WHEN an entry is saved THEN that is refused in a sentence
+def test_invalid_file_is_not_overwritten(tmp_path: Path, text: str) -> None:
     path = tmp_path / "config.toml"
     path.write_text(text)
     with pytest.raises(ConfigWriteError, match=r"\.$"):
@@ -160,14 +159,14 @@ def test_a_broken_file_is_left_alone(tmp_path: Path, text: str) -> None:
     assert path.read_text() == text
 
 
-def test_an_entry_that_is_no_table_becomes_one(tmp_path: Path) -> None:
+def test_non_table_entry_is_replaced(tmp_path: Path) -> None:
     path = tmp_path / "config.toml"
     path.write_text('[nodes]\nw = "x"\n')
     save_node(path, "w", {"user": "u"})
     assert tomllib.loads(path.read_text()) == {"nodes": {"w": {"user": "u"}}}
 
 
-def test_a_file_that_may_not_be_written_is_said(tmp_path: Path) -> None:
+def test_unwritable_file_is_reported(tmp_path: Path) -> None:
     # GIVEN a file where its folder should be
     (tmp_path / "file").write_text("")
     with pytest.raises(ConfigWriteError, match="cannot be"):
@@ -190,16 +189,16 @@ def form(draft: MappingDraft, saved: MappingDraft, at: int = 0, **more: object) 
 @pytest.mark.parametrize("at", range(len(FIELDS) + 1))
 def test_the_form_fits_at_every_field(cells: int, at: int) -> None:
     draft = MappingDraft("worker-3", host="bad host", user="ops", port="99999", sudo="yes")
-    rows, begins = form_rows(form(draft, MappingDraft("worker-3"), at), cells)
-    assert len(begins) == len(FIELDS) + 1
-    assert begins == sorted(begins)
+    rows, starts = form_rows(form(draft, MappingDraft("worker-3"), at), cells)
+    assert len(starts) == len(FIELDS) + 1
+    assert starts == sorted(starts)
     text = joined(rows)
-    assert "A port is a number" in " ".join(text.split())
+    assert "The port must be a number" in " ".join(text.split())
     assert 'user = "ops"' in text
     assert all(line_width(row) <= cells for row in rows)
 
 
-def test_what_ssh_says_stands_behind_empty_fields() -> None:
+def test_empty_fields_show_ssh_config_values() -> None:
     rows, _ = form_rows(form(MappingDraft("worker-3"), MappingDraft("worker-3"), 7), 74)
     text = joined(rows)
     assert "deploy" in text
@@ -207,9 +206,9 @@ def test_what_ssh_says_stands_behind_empty_fields() -> None:
     assert "no entry" in text
 
 
-def test_the_story_tells_how_it_came_to_this() -> None:
-    moment = world.moment()
-    node = moment.snapshot.nodes["n10"]
-    text = joined(login_rows(node, moment.reach["n10"], moment.reach["n4"], "", moment, 90))
-    for part in ("Test of this draft", "engine forbidden", "Sources", "Attempts", "Host worker-*"):
+def test_login_rows_show_test_result_sources_and_attempts() -> None:
+    ctx = world.context()
+    node = ctx.snapshot.nodes["n10"]
+    text = joined(login_rows(node, ctx.reach["n10"], ctx.reach["n4"], "", ctx, 90))
+    for part in ("Connection test", "access denied", "Sources", "Attempts", "Host worker-*"):
         assert part in text

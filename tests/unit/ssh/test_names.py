@@ -1,4 +1,4 @@
-"""Names from outside, and the chain of hops as people write it."""
+"""Validation of untrusted host and user names, and parsing of jump hosts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from backends.ssh.target import SshTarget
 
 
 @pytest.mark.parametrize("text", ["worker-1", "a.example.net", "10.0.0.1", "fd00::1", "fe80::1%eth0", "node_7", "7"])
-def test_what_may_be_a_host(text: str) -> None:
+def test_valid_host_names(text: str) -> None:
     assert is_host(text)
 
 
@@ -41,22 +41,22 @@ def test_what_may_be_a_host(text: str) -> None:
         "x" * 300,
     ],
 )
-def test_what_must_never_come_near_ssh(text: str) -> None:
+def test_unsafe_host_names_are_rejected(text: str) -> None:
     assert not is_host(text)
 
 
 @pytest.mark.parametrize("text", ["root", "ops.team", "a-b_c", "DOMAIN\\user", "user@domain", "0"])
-def test_what_may_be_a_user(text: str) -> None:
+def test_valid_user_names(text: str) -> None:
     assert is_user(text)
 
 
 @pytest.mark.parametrize("text", ["", "-l", "a b", "a\tb", "$(x)", "a;b", "a'b", "x`y`", "a:b"])
-def test_what_is_no_user(text: str) -> None:
+def test_invalid_user_names_are_rejected(text: str) -> None:
     assert not is_user(text)
 
 
 @pytest.mark.parametrize(
-    ("said", "usable"),
+    ("reported", "usable"),
     [
         ("10.0.0.1", "10.0.0.1"),
         ("10.0.0.1:2377", "10.0.0.1"),
@@ -73,12 +73,12 @@ def test_what_is_no_user(text: str) -> None:
         ("a name", ""),
     ],
 )
-def test_the_address_that_a_node_gives(said: str, usable: str) -> None:
-    assert reachable_address(said) == usable
+def test_reachable_address_of_a_node(reported: str, usable: str) -> None:
+    assert reachable_address(reported) == usable
 
 
 @pytest.mark.parametrize(
-    ("text", "made"),
+    ("text", "expected"),
     [
         ("gate", SshHop("gate")),
         ("ops@gate", SshHop("gate", "ops")),
@@ -89,12 +89,12 @@ def test_the_address_that_a_node_gives(said: str, usable: str) -> None:
         ("a@domain@gate", SshHop("gate", "a@domain")),
     ],
 )
-def test_a_hop(text: str, made: SshHop) -> None:
-    assert parse_hop(text) == made
+def test_hop_is_parsed(text: str, expected: SshHop) -> None:
+    assert parse_hop(text) == expected
 
 
 @pytest.mark.parametrize("text", ["", "-J", "ops@", "gate:x", "gate:99999", "a b", "ops@-x", "$(x)@gate", "[gate"])
-def test_what_is_no_hop(text: str) -> None:
+def test_invalid_hop_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="is not"):
         parse_hop(text)
 
@@ -108,7 +108,7 @@ def test_a_chain_of_hops() -> None:
     ("host", "port", "text"),
     [("a", 22, "u@a"), ("a", 23, "u@a:23"), ("fd00::1", 22, "u@fd00::1"), ("fd00::1", 23, "u@[fd00::1]:23")],
 )
-def test_a_login_as_it_is_written_reads_back(host: str, port: int, text: str) -> None:
+def test_formatted_address_round_trips(host: str, port: int, text: str) -> None:
     assert format_address(host, port, "u") == text
     assert parse_hop(text) == SshHop(host, "u", 0 if port == 22 else port)
 
@@ -122,6 +122,6 @@ def test_a_login_as_it_is_written_reads_back(host: str, port: int, text: str) ->
         ("fd00::12", 2222, "ssh://ops@[fd00::12]:2222"),
     ],
 )
-def test_the_address_of_a_target_is_one_that_can_be_given_back(host: str, port: int, url: str) -> None:
+def test_target_url_is_parseable(host: str, port: int, url: str) -> None:
     assert SshTarget(host=host, port=port, user="ops").url == url
     assert urlsplit(url).hostname == host

@@ -39,23 +39,23 @@ def resolver(
     return TargetResolver(SshConfig(home=folder, file=file, program=program), mappings=mappings, environ=environ)
 
 
-async def test_nothing_said_is_the_host_name_then_the_address(tmp_path: Path, program: str) -> None:
-    made = await resolver(tmp_path, program).node("worker-1", "10.0.0.1")
-    assert [(t.host, t.port, t.user) for t in made.targets] == [
+async def test_default_targets_are_host_name_then_address(tmp_path: Path, program: str) -> None:
+    resolution = await resolver(tmp_path, program).node("worker-1", "10.0.0.1")
+    assert [(t.host, t.port, t.user) for t in resolution.targets] == [
         ("worker-1", 22, local_user()),
         ("10.0.0.1", 22, local_user()),
     ]
-    first = made.targets[0]
+    first = resolution.targets[0]
     assert any(path.endswith("/.ssh/id_ed25519") for path in first.keys)
     assert any(path.endswith("/.ssh/known_hosts") for path in first.known_hosts)
     assert "/etc/ssh/ssh_known_hosts" in first.system_known_hosts
     assert first.origin == "the node's host name"
 
 
-async def test_of_two_nodes_of_one_name_the_address_is_tried_first(tmp_path: Path, program: str) -> None:
-    made = await resolver(tmp_path, program).node("debian", "10.0.0.1", duplicate_name=True)
-    assert [target.host for target in made.targets] == ["10.0.0.1", "debian"]
-    assert "Another node is called debian too" in made.skipped[0]
+async def test_duplicate_name_tries_address_first(tmp_path: Path, program: str) -> None:
+    resolution = await resolver(tmp_path, program).node("debian", "10.0.0.1", duplicate_name=True)
+    assert [target.host for target in resolution.targets] == ["10.0.0.1", "debian"]
+    assert "Another node is also named debian" in resolution.skipped[0]
     # AND where the mapping names a host, that is it
     mapped = resolver(tmp_path, program, mappings={"n1": NodeMapping(host="gate")})
     assert [t.host for t in (await mapped.node("debian", "10.0.0.1", node_id="n1", duplicate_name=True)).targets] == [
@@ -67,7 +67,7 @@ async def test_this_node_is_never_reached_over_ssh(tmp_path: Path, program: str)
     assert (await resolver(tmp_path, program).node("worker-1", "10.0.0.1", is_local=True)).targets == ()
 
 
-async def test_what_ssh_says_of_a_host(tmp_path: Path, program: str) -> None:
+async def test_ssh_config_settings_are_applied(tmp_path: Path, program: str) -> None:
     text = (
         "Host worker-*\n  User ops\n  Port 2222\n  HostName %h.example.net\n  IdentityFile ~/keys/%h\n"
         "  UserKnownHostsFile ~/kh\n  HostKeyAlias farm\n  IdentitiesOnly yes\n"
@@ -83,23 +83,23 @@ async def test_what_ssh_says_of_a_host(tmp_path: Path, program: str) -> None:
         assert target.known_hosts[0].endswith("/kh")
 
 
-async def test_a_block_for_the_name_holds_for_the_address_too(tmp_path: Path, program: str) -> None:
+async def test_host_block_also_applies_to_the_address(tmp_path: Path, program: str) -> None:
     text = "Host worker-*\n  User ops\n  Port 2222\n"
-    made = await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")
-    assert [str(t) for t in made.targets] == ["ops@worker-1:2222", "ops@10.0.0.1:2222"]
+    resolution = await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")
+    assert [str(t) for t in resolution.targets] == ["ops@worker-1:2222", "ops@10.0.0.1:2222"]
 
 
 async def test_the_mapping_comes_first_and_the_rest_from_ssh(tmp_path: Path, program: str) -> None:
     text = "Host inner\n  User ops\n  Port 2222\n"
     mappings = {"worker-1": NodeMapping(host="inner", user="deploy", key="~/id", socket="/run/d.sock", sudo=True)}
-    made = await resolver(tmp_path, program, text, mappings).node("worker-1", "10.0.0.1")
-    (target,) = made.targets
+    resolution = await resolver(tmp_path, program, text, mappings).node("worker-1", "10.0.0.1")
+    (target,) = resolution.targets
     assert (str(target), target.keys, target.keys_only) == ("deploy@inner:2222", (f"{tmp_path}/id",), True)
-    assert (made.mapping_name, made.socket, made.sudo) == ("worker-1", "/run/d.sock", True)
+    assert (resolution.mapping_name, resolution.socket, resolution.sudo) == ("worker-1", "/run/d.sock", True)
     facts = {fact.field: fact for fact in target.facts}
-    assert (facts["user"].source, facts["user"].value) == ("your mapping", "deploy")
+    assert (facts["user"].source, facts["user"].value) == ("your SSH settings", "deploy")
     assert "ops" in facts["user"].also
-    assert facts["host"].source == "your mapping"
+    assert facts["host"].source == "your SSH settings"
 
 
 def test_a_mapping_is_found_by_id_name_and_pattern() -> None:
@@ -111,23 +111,23 @@ def test_a_mapping_is_found_by_id_name_and_pattern() -> None:
 
 
 @pytest.mark.parametrize("address", ["0.0.0.0", "127.0.0.1", "::"])
-async def test_an_address_that_means_the_node_itself_is_passed_over(tmp_path: Path, address: str) -> None:
-    made = await resolver(tmp_path, "").node("manager", address)
-    assert [t.host for t in made.targets] == ["manager"]
-    assert address in made.skipped[0]
-    # but what its raft says may be better
-    made = await resolver(tmp_path, "").node("manager", address, manager_address="10.0.0.9:2377")
-    assert [t.host for t in made.targets] == ["manager", "10.0.0.9"]
+async def test_loopback_and_unspecified_addresses_are_skipped(tmp_path: Path, address: str) -> None:
+    resolution = await resolver(tmp_path, "").node("manager", address)
+    assert [t.host for t in resolution.targets] == ["manager"]
+    assert address in resolution.skipped[0]
+    # but its manager address may be usable
+    resolution = await resolver(tmp_path, "").node("manager", address, manager_address="10.0.0.9:2377")
+    assert [t.host for t in resolution.targets] == ["manager", "10.0.0.9"]
 
 
 @pytest.mark.parametrize("name", ["-oProxyCommand=touch pwned", "$(touch pwned)", "a b", "a\nHost *", "-", "a;b"])
 async def test_a_hostile_host_name_never_reaches_ssh(tmp_path: Path, program: str, name: str) -> None:
-    made = await resolver(tmp_path, program).node(name, "10.0.0.1")
-    assert [t.host for t in made.targets] == ["10.0.0.1"]
-    assert "is no host name" in made.skipped[0]
-    with pytest.raises(Unreachable, match="is no host name"):
+    resolution = await resolver(tmp_path, program).node(name, "10.0.0.1")
+    assert [t.host for t in resolution.targets] == ["10.0.0.1"]
+    assert "is not a valid host name" in resolution.skipped[0]
+    with pytest.raises(Unreachable, match="is not a valid host name"):
         await resolver(tmp_path, program).node(name, "0.0.0.0")
-    with pytest.raises(Unreachable, match="is no host name"):
+    with pytest.raises(Unreachable, match="is not a valid host name"):
         await resolver(tmp_path, program, mappings={name: NodeMapping(host=name)}).node(name)
 
 
@@ -146,31 +146,31 @@ async def test_a_chain_of_hops_with_their_own_settings(tmp_path: Path, program: 
 async def test_a_jump_of_the_mapping(tmp_path: Path, program: str) -> None:
     text = "Host inner\n  ProxyJump gate\n"
     for jump, hops in (("ops@other:23", ["ops@other:23"]), ("", []), (None, [f"{local_user()}@gate"])):
-        made = await resolver(tmp_path, program, text, {"inner": NodeMapping(jump=jump)}).node("inner")
-        assert [str(hop) for hop in made.targets[0].jump] == hops
+        resolution = await resolver(tmp_path, program, text, {"inner": NodeMapping(jump=jump)}).node("inner")
+        assert [str(hop) for hop in resolution.targets[0].jump] == hops
 
 
 async def test_tokens_in_a_jump(tmp_path: Path, program: str) -> None:
     text = "Host worker-*\n  User ops\n  Port 2222\n  HostName %h.lan\n  ProxyJump %r@gate-%n:24,in-%h\n"
-    made = resolver(tmp_path, program, text)
+    target_resolver = resolver(tmp_path, program, text)
     for name in ("worker-1", "worker-2"):
-        (target,) = (await made.node(name)).targets
+        (target,) = (await target_resolver.node(name)).targets
         assert [str(hop) for hop in target.jump] == [f"ops@gate-{name}:24", f"{local_user()}@in-{name}.lan"]
 
 
-async def test_an_option_that_cannot_be_understood_loses_one_way_only(tmp_path: Path, program: str) -> None:
-    # GIVEN a jump to what can be no host, for the node's name
-    made = resolver(tmp_path, program, "Host worker-1\n  ProxyJump gate-%d\n")
-    # THEN its address is tried, and it is said why the name is not
-    found = await made.node("worker-1", "10.0.0.1")
-    assert [target.host for target in found.targets] == ["10.0.0.1"]
-    assert "is not [user@]host[:port]" in found.skipped[0]
-    # AND where there is no other way, that is the error
+async def test_invalid_option_skips_only_that_target(tmp_path: Path, program: str) -> None:
+    # GIVEN an invalid jump host for the node's name
+    target_resolver = resolver(tmp_path, program, "Host worker-1\n  ProxyJump gate-%d\n")
+    # THEN its address is tried, and the reason for skipping the name is given
+    resolution = await target_resolver.node("worker-1", "10.0.0.1")
+    assert [target.host for target in resolution.targets] == ["10.0.0.1"]
+    assert "expected [user@]host[:port]" in resolution.skipped[0]
+    # AND without another target, that is the error
     with pytest.raises(Unreachable, match="jump"):
-        await made.node("worker-1")
+        await target_resolver.node("worker-1")
 
 
-async def test_a_proxy_commands_own_words_are_left_to_the_shell(tmp_path: Path, program: str) -> None:
+async def test_proxy_command_shell_syntax_is_not_expanded(tmp_path: Path, program: str) -> None:
     if not program:
         pytest.skip("asyncssh's reader has no such exception")
     text = "Host worker-1\n  ProxyCommand ~/bin/way '${KEEP}' %h %%h\n"
@@ -195,24 +195,24 @@ async def test_guards_and_comments_count_with_either_reader(tmp_path: Path, prog
         assert "aes128-ctr" in target.ciphers
         assert "hmac-sha2-256" in target.macs
         assert not [name for name in target.macs if "sha1" in name]
-        assert target.exchanges[0] == "diffie-hellman-group14-sha1"
+        assert target.kex_algorithms[0] == "diffie-hellman-group14-sha1"
 
 
-async def test_a_broken_block_of_the_name_closes_the_address_too(tmp_path: Path, program: str) -> None:
+async def test_broken_host_block_also_refuses_the_address(tmp_path: Path, program: str) -> None:
     text = "Host worker-1\n  RevokedHostKeys /revoked\n  Port abc\n"
     with pytest.raises(Unreachable, match=r"cannot be used.*line 3"):
         await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")
 
 
-async def test_hops_in_a_circle(tmp_path: Path, program: str) -> None:
-    with pytest.raises(Unreachable, match="circle"):
+async def test_jump_host_loop_is_refused(tmp_path: Path, program: str) -> None:
+    with pytest.raises(Unreachable, match="form a loop"):
         await resolver(tmp_path, program, "Host a\n  ProxyJump b\nHost b\n  ProxyJump a\n").node("a")
 
 
 async def test_through_the_manager_as_the_last_resort(tmp_path: Path, program: str) -> None:
     via = SshTarget(host="manager", user="root", jump=(SshTarget(host="gate", user="guard"),))
-    made = await resolver(tmp_path, program).node("worker-1", "10.0.0.1", via=via)
-    assert [(t.host, t.via) for t in made.targets] == [
+    resolution = await resolver(tmp_path, program).node("worker-1", "10.0.0.1", via=via)
+    assert [(t.host, t.via) for t in resolution.targets] == [
         ("worker-1", ""),
         ("10.0.0.1", ""),
         ("10.0.0.1", "gate, manager"),
@@ -222,20 +222,20 @@ async def test_through_the_manager_as_the_last_resort(tmp_path: Path, program: s
 async def test_a_jump_host_too_is_tried_through_the_manager(tmp_path: Path, program: str) -> None:
     # GIVEN a laptop's configuration with a jump host, and a swarm that is reached over SSH
     text = "Host worker-1\n  ProxyJump gate,inner\nHost worker-2\n  ProxyJump root@manager\n"
-    via, made = SshTarget(host="manager", user="root"), resolver(tmp_path, program, text)
-    # THEN the jump is tried from here first, then from the manager, and who says so is told
-    found = await made.node("worker-1", via=via)
-    assert [t.via for t in found.targets] == ["gate, inner", "manager, gate, inner"]
-    assert found.targets[1].jump[0] == via
-    (fact,) = (f for f in found.targets[1].facts if f.field == "jump")
+    via, target_resolver = SshTarget(host="manager", user="root"), resolver(tmp_path, program, text)
+    # THEN the jump is tried from here first, then from the manager, and the source is recorded
+    resolution = await target_resolver.node("worker-1", via=via)
+    assert [t.via for t in resolution.targets] == ["gate, inner", "manager, gate, inner"]
+    assert resolution.targets[1].jump[0] == via
+    (fact,) = (f for f in resolution.targets[1].facts if f.field == "jump")
     assert "manager" in fact.value
     assert "gate" in fact.also
-    assert fact.source == "the way to the swarm"
+    assert fact.source == "the connection to the swarm"
     # AND a jump by the manager itself is not doubled, a mapped one counts as well, and none where that is forbidden
-    assert [t.via for t in (await made.node("worker-2", via=via)).targets] == ["manager"]
-    made.mappings = {"worker-3": NodeMapping(host="10.0.0.3", jump="gate"), "worker-4": NodeMapping(jump="")}
-    assert [t.via for t in (await made.node("worker-3", via=via)).targets] == ["gate", "manager, gate"]
-    assert [t.via for t in (await made.node("worker-4", via=via)).targets] == [""]
+    assert [t.via for t in (await target_resolver.node("worker-2", via=via)).targets] == ["manager"]
+    target_resolver.mappings = {"worker-3": NodeMapping(host="10.0.0.3", jump="gate"), "worker-4": NodeMapping(jump="")}
+    assert [t.via for t in (await target_resolver.node("worker-3", via=via)).targets] == ["gate", "manager, gate"]
+    assert [t.via for t in (await target_resolver.node("worker-4", via=via)).targets] == [""]
 
 
 async def test_a_proxy_command_gets_its_tokens(tmp_path: Path, program: str) -> None:
@@ -246,7 +246,7 @@ async def test_a_proxy_command_gets_its_tokens(tmp_path: Path, program: str) -> 
 
 
 @pytest.mark.parametrize(
-    ("said", "socket_path"),
+    ("directive", "socket_path"),
     [
         ("", "/agent"),
         ("IdentityAgent none", ""),
@@ -255,30 +255,32 @@ async def test_a_proxy_command_gets_its_tokens(tmp_path: Path, program: str) -> 
         ("IdentityAgent $OTHER", "/other"),
     ],
 )
-async def test_the_agent(tmp_path: Path, program: str, said: str, socket_path: str) -> None:
-    made = await resolver(tmp_path, program, f"{said}\n", SSH_AUTH_SOCK="/agent", OTHER="/other").node("worker-1")
+async def test_the_agent(tmp_path: Path, program: str, directive: str, socket_path: str) -> None:
+    resolution = await resolver(tmp_path, program, f"{directive}\n", SSH_AUTH_SOCK="/agent", OTHER="/other").node(
+        "worker-1"
+    )
     # ssh takes the home folder of the user's account, whatever HOME says
-    assert made.targets[0].agent.removeprefix(pwd.getpwuid(os.getuid()).pw_dir) == socket_path.replace(
+    assert resolution.targets[0].agent.removeprefix(pwd.getpwuid(os.getuid()).pw_dir) == socket_path.replace(
         "~", "" if program else str(tmp_path)
     )
 
 
 async def test_a_broken_configuration_is_shown(tmp_path: Path, program: str) -> None:
     text = "Host *\n  Bogus yes\n" if program else "Host *\n  Port abc\n"
-    with pytest.raises(Unreachable, match=r"SSH's configuration cannot be used.*line 2") as caught:
+    with pytest.raises(Unreachable, match=r"The SSH config cannot be used.*line 2") as caught:
         await resolver(tmp_path, program, text).node("worker-1")
     assert caught.value.hint
 
 
 def gone(process: int) -> bool:
-    """Tells whether a process has ended; one that nobody has waited for yet counts as ended."""
+    """Returns whether a process has ended; a zombie counts as ended."""
     try:
         return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[0] in ("Z", "X")
     except OSError:
         return True
 
 
-async def test_a_configuration_that_hangs_is_given_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_hanging_ssh_config_times_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ssh_config, "_TIMEOUT", 0.2)
     slow = tmp_path / "ssh"
     # GIVEN a Match exec that hangs, in a process of its own that has our pipes
@@ -291,16 +293,16 @@ async def test_a_configuration_that_hangs_is_given_up(tmp_path: Path, monkeypatc
     await until(lambda: gone(started))
 
 
-async def test_ssh_is_asked_once_until_it_is_to_be_forgotten(tmp_path: Path) -> None:
+async def test_ssh_config_is_cached_until_forgotten(tmp_path: Path) -> None:
     counting = tmp_path / "ssh"
     counting.write_text(f'#!/bin/sh\necho x >> "{tmp_path}/count"\necho "hostname h"\necho "port 22"\n')
     counting.chmod(0o755)
-    asked = resolver(tmp_path, str(counting))
+    target_resolver = resolver(tmp_path, str(counting))
     for _ in range(3):
-        await asked.node("worker-1")
+        await target_resolver.node("worker-1")
     assert len((tmp_path / "count").read_text().split()) == 1
-    asked.forget()
-    await asked.node("worker-1")
+    target_resolver.forget()
+    await target_resolver.node("worker-1")
     assert len((tmp_path / "count").read_text().split()) == 2
 
 
@@ -316,8 +318,8 @@ async def test_ssh_is_asked_once_until_it_is_to_be_forgotten(tmp_path: Path) -> 
 async def test_an_endpoint_of_docker(tmp_path: Path, program: str, url: str, login: str, path: str) -> None:
     pool = SshPool()
     transport = transport_of(EndpointSpec(url, origin="--host"), pool, resolver(tmp_path, program))
-    made = await transport._resolve()
-    assert (str(made.targets[0]), made.socket, made.use_remote_context) == (login, path, True)
+    resolution = await transport._resolve()
+    assert (str(resolution.targets[0]), resolution.socket, resolution.use_remote_context) == (login, path, True)
     assert transport.endpoint == url
     await pool.close()
 

@@ -1,4 +1,4 @@
-"""A shell on a machine: all bytes, sizes, exit codes, back pressure, and what becomes of it at a loss."""
+"""A shell over SSH: bytes, terminal sizes, exit codes, back pressure and lost connections."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from backends.errors import Disconnected, Unreachable
 from backends.ssh import dial
 from backends.ssh.pool import SshPool
 from backends.ssh.shell import SshShell, open_shell, run_on
-from tests.unit.ssh.ssh_double import Rules, SshHost, says, ssh_host, until
+from tests.unit.ssh.ssh_double import Rules, SshHost, prints, ssh_host, until
 
 
 async def talk(process: Any) -> None:
-    """Says its terminal and size, then answers by lines."""
+    """Prints its terminal type and size, then echoes lines."""
     columns, rows = (process.term_size or (0, 0))[:2]
     process.stdout.write(f"{process.term_type or 'none'} {columns}x{rows}\n".encode())
     while True:
@@ -44,7 +44,7 @@ async def talk(process: Any) -> None:
 
 @contextlib.asynccontextmanager
 async def shell_on(folder: Path, act: Any = talk, **options: Any) -> AsyncIterator[tuple[SshHost, SshPool, SshShell]]:
-    async with ssh_host(Rules(open_door=True, commands={"": act})) as host:
+    async with ssh_host(Rules(no_auth=True, commands={"": act})) as host:
         host.known(folder)
         pool = SshPool()
         shell = await open_shell(pool, host.target(folder), **options)
@@ -75,7 +75,7 @@ async def test_a_login_shell_has_a_terminal_and_its_size_follows(tmp_path: Path)
         assert session.command == ()
 
 
-async def test_bytes_that_are_no_text_pass_and_nothing_else_is_harmed(tmp_path: Path) -> None:
+async def test_binary_data_passes_unchanged(tmp_path: Path) -> None:
     async with shell_on(tmp_path) as (_, _, shell):
         await read_until(shell, b"\n")
         sent = bytes(b for b in range(256) if b != 10) * 50 + b"\n"
@@ -95,7 +95,7 @@ async def test_the_exit_code(tmp_path: Path) -> None:
             await shell.write(b"x")
 
 
-async def test_a_signal_is_a_code_as_shells_have_it(tmp_path: Path) -> None:
+async def test_signal_gives_exit_code_128_plus_number(tmp_path: Path) -> None:
     async with shell_on(tmp_path) as (_, _, shell):
         await shell.write(b"kill\n")
         assert await shell.wait() == 128 + 15
@@ -115,7 +115,7 @@ async def test_a_command_without_a_terminal(tmp_path: Path) -> None:
         assert shell.command == ("cat things",)
 
 
-async def test_who_does_not_read_stops_it(tmp_path: Path) -> None:
+async def test_slow_reader_applies_back_pressure(tmp_path: Path) -> None:
     written = 0
 
     async def flood(process: Any) -> None:
@@ -149,10 +149,8 @@ async def test_a_lost_connection_ends_it_without_an_exit_code(tmp_path: Path) ->
                 await shell.wait()
 
 
-async def test_a_machine_that_falls_silent_is_said_so_to_whoever_is_in_its_shell(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    # GIVEN a shell WHEN it is we who end the connection, since the machine is silent
+async def test_unresponsive_machine_is_reported_to_the_shell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a shell WHEN dnet-tui drops the connection because the machine is unresponsive
     async with shell_on(tmp_path) as (_, _, shell):
         await read_until(shell, b"\n")
         with monkeypatch.context() as patched:
@@ -160,12 +158,12 @@ async def test_a_machine_that_falls_silent_is_said_so_to_whoever_is_in_its_shell
             async with asyncio.timeout(60):
                 while await shell.read():
                     pass
-        # THEN that is the reason, and not that somebody closed it
-        with pytest.raises(Disconnected, match="does not answer any more"):
+        # THEN that is given as the reason, not a closed connection
+        with pytest.raises(Disconnected, match="stopped responding"):
             await shell.wait()
 
 
-async def test_it_shares_the_connection_and_lets_it_go(tmp_path: Path) -> None:
+async def test_shell_shares_and_releases_the_connection(tmp_path: Path) -> None:
     async with shell_on(tmp_path) as (host, pool, shell):
         target = host.target(tmp_path)
         assert (await run_on(pool, target, "exit", stdin=b"exit 3\n")).status == 3
@@ -175,10 +173,10 @@ async def test_it_shares_the_connection_and_lets_it_go(tmp_path: Path) -> None:
 
 
 async def test_a_machine_that_gives_no_shell(tmp_path: Path) -> None:
-    async with ssh_host(Rules(open_door=True, sessions=0, commands={"": says()})) as host:
+    async with ssh_host(Rules(no_auth=True, sessions=0, commands={"": prints()})) as host:
         host.known(tmp_path)
         pool = SshPool()
-        with pytest.raises(Unreachable, match="gives ops no terminal"):
+        with pytest.raises(Unreachable, match="does not allow ops to open a terminal"):
             await open_shell(pool, host.target(tmp_path))
         await until(lambda: not host.connections)
         await pool.close()

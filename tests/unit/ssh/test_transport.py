@@ -1,4 +1,4 @@
-"""The engine behind an SSH connection on a private socket: forwarded, spoken for by a command, or refused in words."""
+"""The engine behind SSH on a private socket: socket forwarding, dial-stdio, and their errors."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from backends.ssh.shell import run
 from backends.ssh.target import SshTarget
 from backends.transport.base import transport_for
 from backends.transport.ssh import SshTransport
-from tests.unit.ssh.ssh_double import Person, Rules, SshHost, dial_stdio, key, says, ssh_host, until
+from tests.unit.ssh.ssh_double import Rules, ScriptedUser, SshHost, dial_stdio, key, prints, ssh_host, until
 
 PING = b"GET /_ping HTTP/1.1\r\n\r\n"
 SOCKET = "/var/run/docker.sock"
@@ -42,7 +42,7 @@ FACTS = "ops\nops adm\n\nunix:///var/run/docker.sock\nroot:docker, mode 0660\n"
 
 @pytest.fixture
 async def engine(tmp_path: Path) -> AsyncIterator[str]:
-    """Something that answers like an engine: a ping by HTTP; what comes after ``RAW`` is sent back until the end."""
+    """A stub engine: responds to an HTTP ping, and echoes everything after ``RAW``."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
@@ -70,13 +70,13 @@ async def engine(tmp_path: Path) -> AsyncIterator[str]:
 @contextlib.asynccontextmanager
 async def transported(
     *targets: SshTarget,
-    person: Person | None = None,
+    prompter: ScriptedUser | None = None,
     sudo: bool | None = None,
     socket: str = "",
     chosen: bool = False,
     **options: Any,
 ) -> AsyncIterator[SshTransport]:
-    pool = SshPool(person)
+    pool = SshPool(prompter)
 
     async def resolve() -> Resolution:
         return Resolution(targets, sudo=sudo, socket=socket, use_remote_context=chosen)
@@ -104,11 +104,11 @@ async def exchange(path: str, sent: bytes) -> bytes:
 
 
 def commands(socket_path: str) -> dict[str, Any]:
-    return {"docker system dial-stdio": dial_stdio(socket_path), "sh -c": says(stdout=FACTS)}
+    return {"docker system dial-stdio": dial_stdio(socket_path), "sh -c": prints(stdout=FACTS)}
 
 
 async def test_a_forwarded_socket(tmp_path: Path, engine: str) -> None:
-    async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+    async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             path = await transport.open()
@@ -123,8 +123,8 @@ async def test_a_forwarded_socket(tmp_path: Path, engine: str) -> None:
 
 
 @pytest.mark.parametrize("forwarding", [True, False])
-async def test_all_bytes_pass_and_a_closed_input_is_only_that(tmp_path: Path, engine: str, forwarding: bool) -> None:
-    rules = Rules(open_door=True, sockets={SOCKET: engine} if forwarding else {}, commands=commands(engine))
+async def test_all_bytes_pass_and_half_close_works(tmp_path: Path, engine: str, forwarding: bool) -> None:
+    rules = Rules(no_auth=True, sockets={SOCKET: engine} if forwarding else {}, commands=commands(engine))
     async with ssh_host(rules) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
@@ -136,7 +136,7 @@ async def test_all_bytes_pass_and_a_closed_input_is_only_that(tmp_path: Path, en
 
 
 async def test_a_reader_that_does_not_read_stops_the_sender(tmp_path: Path, engine: str) -> None:
-    async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+    async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             reader, writer = await asyncio.open_unix_connection(await transport.open(), limit=65536)
@@ -151,7 +151,7 @@ async def test_a_reader_that_does_not_read_stops_the_sender(tmp_path: Path, engi
                     sent += 65536
 
             flooding = asyncio.create_task(flood())
-            # THEN after what the buffers on the way hold, nothing more is taken
+            # THEN writing blocks once the buffers are full
             last = -1
             while last != sent:
                 last = sent
@@ -164,8 +164,8 @@ async def test_a_reader_that_does_not_read_stops_the_sender(tmp_path: Path, engi
             assert reader.at_eof() is False
 
 
-async def test_where_nothing_is_forwarded_a_command_speaks(tmp_path: Path, engine: str) -> None:
-    async with ssh_host(Rules(open_door=True, commands=commands(engine))) as host:
+async def test_dial_stdio_is_used_without_socket_forwarding(tmp_path: Path, engine: str) -> None:
+    async with ssh_host(Rules(no_auth=True, commands=commands(engine))) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             path = await transport.open()
@@ -183,10 +183,10 @@ async def test_where_nothing_is_forwarded_a_command_speaks(tmp_path: Path, engin
 @pytest.mark.parametrize("in_mapping", [True, False, None])
 async def test_sudo_only_where_it_is_allowed(tmp_path: Path, engine: str, in_mapping: bool | None) -> None:
     rules = Rules(
-        open_door=True,
+        no_auth=True,
         commands={
-            "docker": says(stderr=DENIED, status=1),
-            "sh -c": says(stdout=FACTS),
+            "docker": prints(stderr=DENIED, status=1),
+            "sh -c": prints(stdout=FACTS),
             "sudo -n docker": dial_stdio(engine),
         },
     )
@@ -200,18 +200,18 @@ async def test_sudo_only_where_it_is_allowed(tmp_path: Path, engine: str, in_map
             with pytest.raises(PermissionRefused) as caught:
                 await transport.open()
     assert not any("sudo" in command for command in host.commands)
-    assert "may not use the engine of 127.0.0.1" in str(caught.value)
-    assert "It belongs to root:docker, mode 0660. ops is in: ops, adm." in caught.value.hint
+    assert "has no permission to use the engine on 127.0.0.1" in str(caught.value)
+    assert "The socket is owned by root:docker, mode 0660. ops is in: ops, adm." in caught.value.hint
     assert "permission denied" in caught.value.original
     assert transport.reach.problem is caught.value
 
 
-async def test_sudo_that_wants_a_password_says_so(tmp_path: Path) -> None:
+async def test_sudo_password_requirement_is_reported(tmp_path: Path) -> None:
     rules = Rules(
-        open_door=True,
+        no_auth=True,
         commands={
-            "docker": says(stderr=DENIED, status=1),
-            "sudo": says(stderr="sudo: a password is required\n", status=1),
+            "docker": prints(stderr=DENIED, status=1),
+            "sudo": prints(stderr="sudo: a password is required\n", status=1),
         },
     )
     async with ssh_host(rules) as host:
@@ -223,15 +223,15 @@ async def test_sudo_that_wants_a_password_says_so(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "status", "expected"),
+    ("stderr", "status", "expected"),
     [
-        ("bash: line 1: docker: command not found\n", 127, "no docker command"),
-        ("dial unix /var/run/docker.sock: connect: no such file or directory\n", 1, "no engine answers"),
-        ("", 3, "exit code 3"),
+        ("bash: line 1: docker: command not found\n", 127, "docker is not found"),
+        ("dial unix /var/run/docker.sock: connect: no such file or directory\n", 1, "no engine responds"),
+        ("", 3, "exited with code 3"),
     ],
 )
-async def test_the_reason_is_what_the_command_says(tmp_path: Path, words: str, status: int, expected: str) -> None:
-    async with ssh_host(Rules(open_door=True, commands={"docker": says(stderr=words, status=status)})) as host:
+async def test_error_is_derived_from_command_output(tmp_path: Path, stderr: str, status: int, expected: str) -> None:
+    async with ssh_host(Rules(no_auth=True, commands={"docker": prints(stderr=stderr, status=status)})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
             with pytest.raises(Unreachable, match=expected):
@@ -239,16 +239,16 @@ async def test_the_reason_is_what_the_command_says(tmp_path: Path, words: str, s
 
 
 async def test_a_server_that_runs_no_commands_either(tmp_path: Path) -> None:
-    async with ssh_host(Rules(open_door=True, sessions=0)) as host:
+    async with ssh_host(Rules(no_auth=True, sessions=0)) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
-            with pytest.raises(Unreachable, match="runs no commands"):
+            with pytest.raises(Unreachable, match="does not allow ops to run commands"):
                 await transport.open()
 
 
-async def test_a_server_with_one_session_is_said_to_have_too_few(tmp_path: Path, engine: str) -> None:
+async def test_single_session_server_is_reported(tmp_path: Path, engine: str) -> None:
     # GIVEN a server without forwarding that allows one session, which a stream takes
-    rules = Rules(open_door=True, sessions=1, commands=commands(engine))
+    rules = Rules(no_auth=True, sessions=1, commands=commands(engine))
     async with ssh_host(rules) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
@@ -258,28 +258,28 @@ async def test_a_server_with_one_session_is_said_to_have_too_few(tmp_path: Path,
             link = transport.link
             assert link is not None
             await until(lambda: host.running == 1 and link.sessions.used == 1)
-            # WHEN a question finds no place, and the engine is connected to anew
-            _, question = await asyncio.open_unix_connection(path)
-            question.write(PING)
+            # WHEN a request finds no free slot, and the transport is reopened
+            _, request = await asyncio.open_unix_connection(path)
+            request.write(PING)
             await until(lambda: link.sessions.limit == 1)
-            with pytest.raises(Unreachable, match="has one session only") as caught:
+            with pytest.raises(Unreachable, match="allows only one session") as caught:
                 await transport.open()
-            # THEN the reason is said, again and again, until a person has changed it and says so
+            # THEN the error repeats until the user raises the limit and retries
             assert "MaxSessions" in caught.value.hint
-            with pytest.raises(Unreachable, match="has one session only"):
+            with pytest.raises(Unreachable, match="allows only one session"):
                 await transport.open()
             stream.close()
-            question.close()
+            request.close()
             rules.sessions = 10
             await transport.allow()
             await transport.open()
             assert transport.how == "ssh, dial-stdio"
 
 
-async def test_another_socket_that_the_docker_command_there_uses(tmp_path: Path, engine: str) -> None:
+async def test_socket_of_the_remote_cli_is_used(tmp_path: Path, engine: str) -> None:
     rootless = "/run/user/1000/docker.sock"
     facts = FACTS.replace("unix:///var/run/docker.sock", f"unix://{rootless}")
-    rules = Rules(open_door=True, sockets={rootless: engine}, commands={"sh -c": says(stdout=facts)})
+    rules = Rules(no_auth=True, sockets={rootless: engine}, commands={"sh -c": prints(stdout=facts)})
     async with ssh_host(rules) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path)) as transport:
@@ -292,20 +292,20 @@ async def test_another_socket_that_the_docker_command_there_uses(tmp_path: Path,
     ("uses", "how", "note"),
     [
         ("unix:///var/run/docker.sock", "ssh", ""),
-        ("unix:///run/user/1000/docker.sock", "ssh", "The docker command there uses /run/user/1000/docker.sock."),
+        ("unix:///run/user/1000/docker.sock", "ssh", "The remote docker CLI uses /run/user/1000/docker.sock."),
         ("unix:///closed.sock", "ssh, dial-stdio", "Its sshd does not forward /closed.sock: "),
-        ("tcp://inner:2376", "ssh, dial-stdio", "The docker command there speaks for its engine, tcp://inner:2376: "),
-        ("?", "ssh, dial-stdio", "The docker command there speaks for its engine: "),
+        ("tcp://inner:2376", "ssh, dial-stdio", "The remote docker CLI relays to its engine, tcp://inner:2376: "),
+        ("?", "ssh, dial-stdio", "The remote docker CLI relays to its engine: "),
         ("", "ssh", ""),
     ],
 )
-async def test_of_an_ssh_address_the_docker_command_there_chooses_the_engine(
+async def test_remote_cli_chooses_the_engine_for_ssh_urls(
     tmp_path: Path, engine: str, uses: str, how: str, note: str
 ) -> None:
     # GIVEN a machine on which the usual socket is open, whatever the docker command there uses
-    facts = says(stdout=FACTS.replace("unix:///var/run/docker.sock", uses))
+    facts = prints(stdout=FACTS.replace("unix:///var/run/docker.sock", uses))
     sockets = {SOCKET: engine, "/run/user/1000/docker.sock": engine}
-    rules = Rules(open_door=True, sockets=sockets, commands={**commands(engine), "sh -c": facts})
+    rules = Rules(no_auth=True, sockets=sockets, commands={**commands(engine), "sh -c": facts})
     async with ssh_host(rules) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path), chosen=True) as transport:
@@ -316,7 +316,7 @@ async def test_of_an_ssh_address_the_docker_command_there_chooses_the_engine(
 
 
 @pytest.mark.parametrize(
-    ("environ", "config", "says", "found"),
+    ("environ", "config", "script", "expected"),
     [
         ({}, "", "exit 9", ""),
         ({}, '{"auths": {}}', "exit 9", ""),
@@ -325,27 +325,27 @@ async def test_of_an_ssh_address_the_docker_command_there_chooses_the_engine(
         ({"DOCKER_CONTEXT": "gone"}, "", "echo; exit 1", "?"),
     ],
 )
-def test_the_docker_command_there_is_asked_where_something_chose_for_it(
-    tmp_path: Path, environ: dict[str, str], config: str, says: str, found: str
+def test_remote_cli_is_queried_only_when_configured(
+    tmp_path: Path, environ: dict[str, str], config: str, script: str, expected: str
 ) -> None:
     # GIVEN a shell with a docker command
-    (tmp_path / "docker").write_text(f"#!/bin/sh\n{says}\n")
+    (tmp_path / "docker").write_text(f"#!/bin/sh\n{script}\n")
     (tmp_path / "docker").chmod(0o755)
     if config:
         (tmp_path / ".docker").mkdir()
         (tmp_path / ".docker" / "config.json").write_text(config)
     environ = {"PATH": f"{tmp_path}:/usr/bin:/bin", "HOME": str(tmp_path), **environ}
-    # WHEN the question is run there
+    # WHEN the facts command runs
     command = facts_command("/no such.sock")
     done = subprocess.run(["sh", "-c", command], env=environ, capture_output=True, text=True, check=True)
     # THEN there are the five lines that are read
-    assert done.stdout.splitlines()[2:] == [environ.get("DOCKER_HOST", ""), found, ""]
+    assert done.stdout.splitlines()[2:] == [environ.get("DOCKER_HOST", ""), expected, ""]
 
 
-async def test_what_is_wrong_with_the_docker_context_there_is_said(tmp_path: Path, engine: str) -> None:
-    facts = says(stdout=FACTS.replace("unix:///var/run/docker.sock", "?"))
-    broken = says(stderr='context "gone": context not found\n', status=1)
-    rules = Rules(open_door=True, sockets={SOCKET: engine}, commands={"sh -c": facts, "docker": broken})
+async def test_broken_remote_context_is_reported(tmp_path: Path, engine: str) -> None:
+    facts = prints(stdout=FACTS.replace("unix:///var/run/docker.sock", "?"))
+    broken = prints(stderr='context "gone": context not found\n', status=1)
+    rules = Rules(no_auth=True, sockets={SOCKET: engine}, commands={"sh -c": facts, "docker": broken})
     async with ssh_host(rules) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path), chosen=True) as transport:
@@ -353,8 +353,8 @@ async def test_what_is_wrong_with_the_docker_context_there_is_said(tmp_path: Pat
                 await transport.open()
 
 
-async def test_a_socket_that_was_named_is_the_only_one(tmp_path: Path) -> None:
-    async with ssh_host(Rules(open_door=True, commands={"docker": says(stderr=DENIED, status=1)})) as host:
+async def test_explicit_socket_has_no_fallback(tmp_path: Path) -> None:
+    async with ssh_host(Rules(no_auth=True, commands={"docker": prints(stderr=DENIED, status=1)})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path), socket="/run/it's.sock") as transport:
             with pytest.raises(PermissionRefused):
@@ -362,11 +362,11 @@ async def test_a_socket_that_was_named_is_the_only_one(tmp_path: Path) -> None:
     assert """docker --host 'unix:///run/it'"'"'s.sock' system dial-stdio""" in host.commands
 
 
-# -- several ways to a node ---------------------------------------------------------------------------------
+# -- several targets for a node ----------------------------------------------------------------------------
 
 
-async def test_the_next_target_is_tried_where_the_first_is_not_there(tmp_path: Path, engine: str) -> None:
-    async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+async def test_next_target_is_tried_after_unresolvable_host(tmp_path: Path, engine: str) -> None:
+    async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         nowhere = SshTarget(host="no-such-host.invalid", user="ops")
         async with transported(nowhere, host.target(tmp_path)) as transport:
@@ -375,8 +375,8 @@ async def test_the_next_target_is_tried_where_the_first_is_not_there(tmp_path: P
             assert transport.reach.link.target.host == "127.0.0.1"
 
 
-async def test_a_revoked_key_that_cannot_be_read_closes_the_other_ways_too(tmp_path: Path, engine: str) -> None:
-    async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+async def test_unreadable_revoked_key_blocks_other_targets(tmp_path: Path, engine: str) -> None:
+    async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         with open(tmp_path / "known_hosts", "a") as file:
             file.write("@revoked worker ssh-ed25519 AAAA\n")
@@ -387,46 +387,46 @@ async def test_a_revoked_key_that_cannot_be_read_closes_the_other_ways_too(tmp_p
     assert host.connections == []
 
 
-async def test_a_refusal_is_the_machines_own_word_and_no_other_target_is_tried(tmp_path: Path, engine: str) -> None:
+async def test_refusal_does_not_fall_back_to_other_targets(tmp_path: Path, engine: str) -> None:
     async with ssh_host(Rules(keys=[key("other")])) as host:
         host.known(tmp_path)
         targets = [host.target(tmp_path), host.target(tmp_path, user="second")]
         async with transported(*targets) as transport:
             for _ in range(3):
-                with pytest.raises(AuthRefused, match="of ops"):
+                with pytest.raises(AuthRefused, match="as ops"):
                     await transport.open()
-    async with ssh_host(Rules(open_door=True)) as host:
+    async with ssh_host(Rules(no_auth=True)) as host:
         host.known(tmp_path, key("old"))
         targets = [host.target(tmp_path), host.target(tmp_path, host_key_alias="unknown")]
-        async with transported(*targets, person=Person(YES)) as transport:
+        async with transported(*targets, prompter=ScriptedUser(YES)) as transport:
             with pytest.raises(HostKeyChanged):
                 await transport.open()
 
 
-async def test_a_key_known_by_the_other_name_needs_no_question(tmp_path: Path, engine: str) -> None:
-    person = Person()
-    async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+async def test_key_known_by_another_name_needs_no_prompt(tmp_path: Path, engine: str) -> None:
+    prompter = ScriptedUser()
+    async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         targets = [host.target(tmp_path, host_key_alias="unknown"), host.target(tmp_path)]
-        async with transported(*targets, person=person) as transport:
+        async with transported(*targets, prompter=prompter) as transport:
             await transport.open()
-    assert person.asked == []
+    assert prompter.prompts == []
 
 
-async def test_a_key_known_by_no_name_is_asked_about_once(tmp_path: Path, engine: str) -> None:
-    person = Person(YES)
-    async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+async def test_key_unknown_by_all_names_is_prompted_once(tmp_path: Path, engine: str) -> None:
+    prompter = ScriptedUser(YES)
+    async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         targets = [host.target(tmp_path), host.target(tmp_path, host_key_alias="alias")]
-        async with transported(*targets, person=person) as transport:
+        async with transported(*targets, prompter=prompter) as transport:
             await transport.open()
-    assert len(person.asked) == 1
+    assert len(prompter.prompts) == 1
 
 
 async def test_trying_again_after_a_refusal(tmp_path: Path, engine: str) -> None:
     rules = Rules(passwords={"ops": "right"}, sockets={SOCKET: engine})
     async with ssh_host(rules) as host:
         host.known(tmp_path)
-        async with transported(host.target(tmp_path), person=Person("wrong", "right")) as transport:
+        async with transported(host.target(tmp_path), prompter=ScriptedUser("wrong", "right")) as transport:
             for _ in range(2):
                 with pytest.raises(AuthRefused):
                     await transport.open()
@@ -438,9 +438,9 @@ async def test_trying_again_after_a_refusal(tmp_path: Path, engine: str) -> None
 # -- loss and return ----------------------------------------------------------------------------------------
 
 
-async def test_a_loss_ends_what_is_relayed_and_open_brings_it_back(tmp_path: Path, engine: str) -> None:
+async def test_lost_connection_ends_streams_and_reconnects(tmp_path: Path, engine: str) -> None:
     returned: list[str] = []
-    async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+    async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
         host.known(tmp_path)
         async with transported(host.target(tmp_path), on_reconnect=lambda: returned.append("back")) as transport:
             path = await transport.open()
@@ -449,7 +449,7 @@ async def test_a_loss_ends_what_is_relayed_and_open_brings_it_back(tmp_path: Pat
             assert await reader.read(1) == b"x"
             # WHEN the connection is lost
             host.hang_up()
-            # THEN the stream ends, and it is told when it stands again
+            # THEN the stream ends, and on_reconnect is called once it is back
             async with asyncio.timeout(60):
                 assert await reader.read() == b""
             await until(lambda: returned == ["back"])
@@ -458,9 +458,9 @@ async def test_a_loss_ends_what_is_relayed_and_open_brings_it_back(tmp_path: Pat
             writer.close()
 
 
-async def test_while_it_is_away_connections_end_at_once_and_open_says_why(tmp_path: Path, engine: str) -> None:
+async def test_clients_fail_fast_while_disconnected(tmp_path: Path, engine: str) -> None:
     async with contextlib.AsyncExitStack() as stack:
-        async with ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host:
+        async with ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host:
             host.known(tmp_path)
             transport = await stack.enter_async_context(transported(host.target(tmp_path)))
             path = await transport.open()
@@ -474,7 +474,7 @@ async def test_while_it_is_away_connections_end_at_once_and_open_says_why(tmp_pa
 # -- sessions -----------------------------------------------------------------------------------------------
 
 
-async def a_link(stack: contextlib.AsyncExitStack, host: SshHost, folder: Path) -> SshLink:
+async def open_link(stack: contextlib.AsyncExitStack, host: SshHost, folder: Path) -> SshLink:
     pool = SshPool()
     stack.push_async_callback(pool.close)
     link = await stack.enter_async_context(pool.lease(host.target(folder)))
@@ -483,37 +483,35 @@ async def a_link(stack: contextlib.AsyncExitStack, host: SshHost, folder: Path) 
 
 
 async def test_sessions_beyond_the_servers_limit_wait_for_their_turn(tmp_path: Path) -> None:
-    most = 0
+    peak = 0
 
     async def act(process: Any) -> None:
-        nonlocal most
-        most = max(most, host.running)
+        nonlocal peak
+        peak = max(peak, host.running)
         await asyncio.sleep(0.05)
         process.stdout.write(b"done")
         process.exit(0)
 
     async with contextlib.AsyncExitStack() as stack:
-        host = await stack.enter_async_context(ssh_host(Rules(open_door=True, sessions=3, commands={"work": act})))
+        host = await stack.enter_async_context(ssh_host(Rules(no_auth=True, sessions=3, commands={"work": act})))
         host.known(tmp_path)
-        link = await a_link(stack, host, tmp_path)
+        link = await open_link(stack, host, tmp_path)
         done = await asyncio.gather(*(run(link, f"work {number}") for number in range(12)))
     assert [completed.stdout for completed in done] == [b"done"] * 12
-    assert most == 3
+    assert peak == 3
 
 
-async def test_a_place_that_never_comes_free_is_given_up_in_words(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_waiting_for_a_session_times_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(channels, "CHANNEL_TIMEOUT", 0.5)
 
     async def act(process: Any) -> None:
         await asyncio.sleep(30)
 
     async with contextlib.AsyncExitStack() as stack:
-        rules = Rules(open_door=True, sessions=1, commands={"hold": act, "work": says()})
+        rules = Rules(no_auth=True, sessions=1, commands={"hold": act, "work": prints()})
         host = await stack.enter_async_context(ssh_host(rules))
         host.known(tmp_path)
-        link = await a_link(stack, host, tmp_path)
+        link = await open_link(stack, host, tmp_path)
         holding = asyncio.create_task(run(link, "hold"))
         await until(lambda: host.running == 1)
         with pytest.raises(TimedOut, match="allows no more sessions"):
@@ -521,24 +519,24 @@ async def test_a_place_that_never_comes_free_is_given_up_in_words(
         holding.cancel()
 
 
-async def test_what_a_command_says_is_capped(tmp_path: Path) -> None:
+async def test_command_output_is_capped(tmp_path: Path) -> None:
     async with contextlib.AsyncExitStack() as stack:
-        rules = Rules(open_door=True, commands={"x": says(stdout="o" * 100, stderr="e" * 10, status=7)})
+        rules = Rules(no_auth=True, commands={"x": prints(stdout="o" * 100, stderr="e" * 10, status=7)})
         host = await stack.enter_async_context(ssh_host(rules))
         host.known(tmp_path)
-        link = await a_link(stack, host, tmp_path)
+        link = await open_link(stack, host, tmp_path)
         done = await run(link, "x", cap=40)
     assert (done.status, done.stdout, done.stderr, done.skipped) == (7, b"o" * 40, b"e" * 10, 60)
 
 
-async def test_a_command_that_does_not_end_is_given_up(tmp_path: Path) -> None:
+async def test_hanging_command_times_out(tmp_path: Path) -> None:
     async def act(process: Any) -> None:
         await asyncio.sleep(30)
 
     async with contextlib.AsyncExitStack() as stack:
-        host = await stack.enter_async_context(ssh_host(Rules(open_door=True, commands={"x": act})))
+        host = await stack.enter_async_context(ssh_host(Rules(no_auth=True, commands={"x": act})))
         host.known(tmp_path)
-        link = await a_link(stack, host, tmp_path)
+        link = await open_link(stack, host, tmp_path)
         with pytest.raises(TimedOut):
             await run(link, "x", limit=0.2)
 
@@ -552,27 +550,27 @@ def test_the_registry_knows_ssh() -> None:
     assert asyncio.run(make()) == "ssh://ops@worker"
 
 
-async def test_how_it_stands_is_told_while_a_person_is_asked(tmp_path: Path, engine: str) -> None:
-    # GIVEN a host whose key is not known, and a person who trusts it
-    person = Person(YES)
+async def test_phase_changes_are_reported_during_prompt(tmp_path: Path, engine: str) -> None:
+    # GIVEN an unknown host key, and a user who trusts it
+    prompter = ScriptedUser(YES)
     async with (
-        ssh_host(Rules(open_door=True, sockets={SOCKET: engine})) as host,
-        transported(host.target(tmp_path), person=person) as transport,
+        ssh_host(Rules(no_auth=True, sockets={SOCKET: engine})) as host,
+        transported(host.target(tmp_path), prompter=prompter) as transport,
     ):
         phases: list[LinkPhase] = []
         transport.on_change = lambda: phases.append(transport.reach.link.phase) if transport.reach.link else None
-        # WHEN it is opened THEN each step is told of, the asking too
+        # WHEN it is opened THEN each phase is reported, including the prompt
         await transport.open()
         assert LinkPhase.OPENING in phases
         assert LinkPhase.ASKING in phases
         assert phases[-1] is LinkPhase.UP
 
 
-async def test_trying_again_takes_another_login_where_that_is_wanted_now(tmp_path: Path, engine: str) -> None:
-    # GIVEN a connection that stands, to an engine that may not be used
-    refused = {"docker system dial-stdio": says(stderr=DENIED, status=1), "sh -c": says(stdout=FACTS)}
+async def test_retry_picks_up_changed_settings(tmp_path: Path, engine: str) -> None:
+    # GIVEN a working login without access to the engine
+    refused = {"docker system dial-stdio": prints(stderr=DENIED, status=1), "sh -c": prints(stdout=FACTS)}
     sudo = {"sudo -n docker system dial-stdio": dial_stdio(engine)}
-    async with ssh_host(Rules(open_door=True, commands={**refused, **sudo})) as host:
+    async with ssh_host(Rules(no_auth=True, commands={**refused, **sudo})) as host:
         host.known(tmp_path)
         pool = SshPool()
         allowed = False
@@ -584,7 +582,7 @@ async def test_trying_again_takes_another_login_where_that_is_wanted_now(tmp_pat
         try:
             with pytest.raises(PermissionRefused):
                 await transport.open()
-            # WHEN the mapping allows sudo, and a person tries again THEN it is looked up anew
+            # WHEN the mapping allows sudo, and the user retries THEN the settings are resolved again
             allowed = True
             await transport.allow()
             await transport.open()

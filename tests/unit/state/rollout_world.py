@@ -1,4 +1,4 @@
-"""A service of four replicas in the middle of its rollout, as the lab showed one."""
+"""A service with four replicas in the middle of a rollout, as observed in the lab."""
 
 from __future__ import annotations
 
@@ -17,38 +17,38 @@ POLICY = RolloutConfig(parallelism=1, delay=1.0, failure_action="rollback", moni
 
 
 def task(id: str, slot: int, image: str = "shop/api:1", state: str = "running", where: str = "w1", **more: Any) -> Task:
-    """Creates a task; with image 1 an old one, with image 2 one made by the rollout."""
+    """Returns a task: image 1 is from before the rollout, image 2 from the rollout."""
     new = image.endswith("2")
-    known: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "desired_state": "shutdown" if state in ("failed", "rejected", "shutdown") else "running",
         "created": STARTED + slot if new else NOW - 90_000,
         "since": STARTED + slot + 2 if new else NOW - 89_990,
         "error": REJECTED if state == "rejected" else "",
     }
-    return Task(id=id, service_id="s-api", slot=slot, node_id=where, image=image, state=state, **{**known, **more})
+    return Task(id=id, service_id="s-api", slot=slot, node_id=where, image=image, state=state, **{**defaults, **more})
 
 
 def old(slot: int, **more: Any) -> Task:
-    """Slot's task of before."""
+    """Returns the slot's task from before the rollout."""
     return task(f"old{slot}", slot, **more)
 
 
 def new(slot: int, state: str = "running", number: int = 0, **more: Any) -> Task:
-    """Slot's task of the rollout; ``number`` counts tries."""
-    made = {"created": STARTED + slot + 3 * number, "since": STARTED + slot + 3 * number + 2}
-    return task(f"new{slot}-{number}", slot, "shop/api:2", state, **{**made, **more})
+    """Returns the slot's task from the rollout; ``number`` is the attempt."""
+    times = {"created": STARTED + slot + 3 * number, "since": STARTED + slot + 3 * number + 2}
+    return task(f"new{slot}-{number}", slot, "shop/api:2", state, **{**times, **more})
 
 
 def gone(slot: int) -> Task:
-    """Slot's task of before, replaced."""
+    """Returns the slot's old task after it was replaced."""
     return task(f"old{slot}", slot, state="shutdown", since=STARTED + slot)
 
 
 def world(*tasks: Task, state: str = "updating", message: str = "", **service: Any) -> Snapshot:
-    """The service with these tasks; ``state`` empty is a service that was changed without a rollout."""
+    """Returns a snapshot of the service with these tasks; an empty ``state`` means a change without a rollout."""
     ended = NOW - 3.0 if state.endswith("completed") or state.endswith("paused") else None
     status = UpdateStatus(state=state, message=message, started=STARTED, completed=ended) if state else None
-    known: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "image": "shop/api:2",
         "previous_image": "shop/api:1",
         "replicas": 4,
@@ -60,7 +60,7 @@ def world(*tasks: Task, state: str = "updating", message: str = "", **service: A
         "created": NOW - 100_000,
         "updated": NOW - 1.0,
     }
-    api = Service(id="s-api", name="api", **{**known, **service})
+    api = Service(id="s-api", name="api", **{**defaults, **service})
     nodes = by_id(node("m1", manager=True, leader=True), node("w1"), node("w2"))
     return Snapshot(
         taken=NOW,
@@ -72,13 +72,13 @@ def world(*tasks: Task, state: str = "updating", message: str = "", **service: A
 
 
 def unread(snapshot: Snapshot) -> Snapshot:
-    """The same before its tasks were read."""
+    """Returns the snapshot as it is before tasks are loaded."""
     listed: dict[Kind, float] = {kind: at for kind, at in snapshot.listed.items() if kind is not Kind.TASK}
     return replace(snapshot, tasks=MappingProxyType({}), listed=MappingProxyType(listed))
 
 
 def midway() -> Snapshot:
-    """Slot 1 is new, slot 2 is tried again after a failure, 3 and 4 wait."""
+    """Slot 1 is updated, slot 2 is retrying after a failure, and slots 3 and 4 are waiting."""
     return world(gone(1), new(1), gone(2), new(2, "rejected"), new(2, "preparing", 1), old(3), old(4))
 
 

@@ -1,4 +1,4 @@
-"""What the state keeps, and what it looks at, does not grow with the hours or with the other nodes."""
+"""Memory and work stay bounded over time and as nodes are added."""
 
 from __future__ import annotations
 
@@ -17,26 +17,26 @@ from backends.state.fold.inputs import EngineEvents, Listing, Scope
 from backends.state.grouping import Grouping
 
 
-def test_containers_that_are_long_gone_leave_nothing() -> None:
-    known = replace(EMPTY, containers={"stays": Container(id="stays")}, killed={"stays": 0.0})
+def test_tombstones_of_removed_containers_expire() -> None:
+    snapshot = replace(EMPTY, containers={"stays": Container(id="stays")}, killed={"stays": 0.0})
     events = [
         Event(time=n * TOMBSTONE_TTL, type="container", action=action, id=f"c{n}")
         for n in range(1024)
         for action in ("oom", "destroy")
     ]
-    after = fold(known, [EngineEvents(events)]).snapshot
+    after = fold(snapshot, [EngineEvents(events)]).snapshot
     assert list(after.killed) == ["stays", "c1022", "c1023"]
     assert [key.id for key in after.as_of] == ["c1022", "c1023"]
 
 
-def test_tasks_go_some_time_after_their_service() -> None:
+def test_tasks_of_a_removed_service_expire() -> None:
     tasks = Listing(Kind.TASK, [Task(id=id, service_id=id) for id in "ab"], 1.0, scope=Scope(services=frozenset("ab")))
     for at, left in ((2.0, {"a", "b"}), (2.0 + TOMBSTONE_TTL, {"a"})):
         after = fold(EMPTY, [tasks, Listing(Kind.SERVICE, [Service(id="a")], at)]).snapshot
         assert set(after.tasks) == set(after.tasks_of) == left
 
 
-def test_an_index_keeps_neither_empty_groups_nor_what_nobody_asks_for() -> None:
+def test_index_keeps_no_empty_or_unused_groups() -> None:
     index: Grouping[str] = Grouping(lambda one: (one,), str)
     source = {"0": "x"}
     assert index.of(source, "none") == ()
@@ -48,25 +48,25 @@ def test_an_index_keeps_neither_empty_groups_nor_what_nobody_asks_for() -> None:
     assert (index.of(source, "x"), index.of(source, "y")) == ((), ("y",))
 
 
-def test_the_listing_of_one_node_is_folded_without_a_look_at_the_others(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_listing_does_not_scan_other_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     def of(node: int, count: int) -> Listing:
-        boxes = [Container(id=f"{node}.{n}", node_id=f"{node}") for n in range(count)]
-        return Listing(Kind.CONTAINER, boxes, 1.0, f"{node}")
+        containers = [Container(id=f"{node}.{n}", node_id=f"{node}") for n in range(count)]
+        return Listing(Kind.CONTAINER, containers, 1.0, f"{node}")
 
-    known = EMPTY
+    snapshot = EMPTY
     for node in range(20):
-        known = fold(known, [of(node, 3)]).snapshot
-    looked: list[str] = []
-    monkeypatch.setattr(listings, "_is_authoritative", lambda draft, listing, one: [looked.append(one.id)])
-    monkeypatch.delattr(grouping, "compress")  # the pass over all
-    assert len(fold(known, [of(7, 2)]).snapshot.containers) == 59
-    assert looked == ["7.2"]
+        snapshot = fold(snapshot, [of(node, 3)]).snapshot
+    visited: list[str] = []
+    monkeypatch.setattr(listings, "_is_authoritative", lambda draft, listing, one: [visited.append(one.id)])
+    monkeypatch.delattr(grouping, "compress")  # the full scan
+    assert len(fold(snapshot, [of(7, 2)]).snapshot.containers) == 59
+    assert visited == ["7.2"]
 
 
-def test_among_many_networks_those_in_trouble_are_found() -> None:
+def test_problem_networks_are_found_among_many() -> None:
     ipam = Ipam(configs=(IpamConfig(subnet="10.0.0.0/24"),))
     networks = {f"{n}": Network(id=f"{n}", scope="swarm", driver="overlay", ipam=ipam) for n in range(60)}
     networks["bare"] = Network(id="bare", scope="swarm", driver="overlay")
     service = Service(id="s", running=240, virtual_ips=(VirtualIP(network_id="7", address="10.0.0.2/24"),))
-    found = findings(replace(EMPTY, networks=networks, services={"s": service}), 0.0)
-    assert {one.key.id for one in found if one.check == "networks"} == {"7", "bare"}
+    problems = findings(replace(EMPTY, networks=networks, services={"s": service}), 0.0)
+    assert {one.key.id for one in problems if one.check == "networks"} == {"7", "bare"}

@@ -1,4 +1,4 @@
-"""fold: single cases by hand; that it converges, by property (test_fold_properties)."""
+"""Examples for ``fold``; ``test_fold_properties`` has the property tests."""
 
 from __future__ import annotations
 
@@ -64,11 +64,11 @@ def listing(kind: Kind, *items: Value, at: float = 5.0, node: str = N, scope: Sc
     return Listing(kind, items, at, node, scope)
 
 
-def known(*items: Value, kind: Kind = Kind.CONTAINER, at: float = 5.0) -> Snapshot:
+def snapshot_of(*items: Value, kind: Kind = Kind.CONTAINER, at: float = 5.0) -> Snapshot:
     return fold(EMPTY, [listing(kind, *items, at=at)]).snapshot
 
 
-def told(snapshot: Snapshot, *events: Event) -> FoldResult:
+def apply_events(snapshot: Snapshot, *events: Event) -> FoldResult:
     return fold(snapshot, [EngineEvents(events)])
 
 
@@ -92,93 +92,93 @@ C1 = Container(id="c1", name="one", node_id=N, state="running", since=1.0, statu
         ("exec_start: sh", {}, ("running", None, "", 1.0)),
     ],
 )
-def test_events_that_carry_a_containers_state(action: str, more: dict[str, str], expected: tuple[object, ...]) -> None:
-    folded = told(known(C1), event("container", action, "c1", 10.0, "", **more))
+def test_container_events_update_the_state(action: str, more: dict[str, str], expected: tuple[object, ...]) -> None:
+    folded = apply_events(snapshot_of(C1), event("container", action, "c1", 10.0, "", **more))
     c = folded.snapshot.containers["c1"]
     assert (c.state, c.exit_code, c.health, c.since) == expected
     assert folded.dirty == frozenset()
 
 
 def test_a_rename_is_folded() -> None:
-    folded = told(known(C1), event("container", "rename", name="two", oldName="/one"))
+    folded = apply_events(snapshot_of(C1), event("container", "rename", name="two", oldName="/one"))
     assert folded.snapshot.containers["c1"].name == "two"
     assert folded.events[0].text == "one → two"
 
 
-def test_destroy_removes_and_is_not_undone_by_a_listing_under_way() -> None:
-    gone = told(known(C1), event("container", "destroy")).snapshot
+def test_destroy_is_not_undone_by_an_in_flight_listing() -> None:
+    gone = apply_events(snapshot_of(C1), event("container", "destroy")).snapshot
     assert gone.containers == {}
     again = fold(gone, [listing(Kind.CONTAINER, C1, at=9.0)]).snapshot
     assert again.containers == {}
 
 
 def test_an_event_older_than_the_listing_changes_nothing() -> None:
-    base = known(C1, at=20.0)
-    folded = told(base, event("container", "die", exitCode="1"))
+    base = snapshot_of(C1, at=20.0)
+    folded = apply_events(base, event("container", "die", exitCode="1"))
     assert folded.snapshot is base
     assert len(folded.events) == 1
 
 
 def test_an_event_older_than_another_event_changes_nothing() -> None:
-    base = told(known(C1), event("container", "pause", at=12.0)).snapshot
-    assert told(base, event("container", "die", at=11.0)).snapshot is base
+    base = apply_events(snapshot_of(C1), event("container", "pause", at=12.0)).snapshot
+    assert apply_events(base, event("container", "die", at=11.0)).snapshot is base
 
 
-def test_a_listing_asked_before_an_event_does_not_undo_it() -> None:
-    base = told(known(C1), event("container", "die", exitCode="1")).snapshot
+def test_listing_requested_before_an_event_does_not_undo_it() -> None:
+    base = apply_events(snapshot_of(C1), event("container", "die", exitCode="1")).snapshot
     folded = fold(base, [listing(Kind.CONTAINER, C1, at=9.0)])
     assert folded.snapshot.containers["c1"].state == "exited"
 
 
-def test_what_a_late_listing_adds_is_taken_and_asked_for_again() -> None:
-    base = told(known(C1), event("container", "die", exitCode="1")).snapshot
+def test_late_listing_is_merged_and_marked_dirty() -> None:
+    base = apply_events(snapshot_of(C1), event("container", "die", exitCode="1")).snapshot
     more = Container(id="c1", name="one", node_id=N, state="running", networks=(Attachment(network="x"),))
     folded = fold(base, [listing(Kind.CONTAINER, more, at=9.0)])
     assert folded.snapshot.containers["c1"].networks == (Attachment(network="x"),)
     assert folded.dirty == {Dirty(Kind.CONTAINER, "id", "c1", N)}
 
 
-def test_an_unknown_container_is_asked_for() -> None:
-    folded = told(known(C1), event("container", "create", "c2"))
+def test_unknown_container_is_marked_dirty() -> None:
+    folded = apply_events(snapshot_of(C1), event("container", "create", "c2"))
     assert folded.dirty == {Dirty(Kind.CONTAINER, "id", "c2", N)}
 
 
 def test_a_replay_makes_nothing_dirty() -> None:
-    folded = fold(known(C1), [EngineEvents([event("container", "create", "c2")], replay=True)])
+    folded = fold(snapshot_of(C1), [EngineEvents([event("container", "create", "c2")], replay=True)])
     assert folded.dirty == frozenset()
     assert len(folded.events) == 1
 
 
-def test_words_that_only_count_time_up_are_no_change() -> None:
+def test_uptime_text_alone_is_not_a_change() -> None:
     later = Container(id="c1", name="one", node_id=N, state="running", since=2.0, status="Up 5 seconds")
-    folded = fold(known(C1), [listing(Kind.CONTAINER, later, at=6.0)])
+    folded = fold(snapshot_of(C1), [listing(Kind.CONTAINER, later, at=6.0)])
     assert folded.changes.keys == frozenset()
     c = folded.snapshot.containers["c1"]
     assert (c.status, c.since) == ("Up 5 seconds", 1.0)
 
 
-def test_a_start_that_cannot_be_the_same_is_taken() -> None:
+def test_clearly_different_start_time_is_adopted() -> None:
     later = Container(id="c1", name="one", node_id=N, state="running", since=90.0, status="Up 10 seconds")
-    assert fold(known(C1), [listing(Kind.CONTAINER, later, at=100.0)]).snapshot.containers["c1"].since == 90.0
+    assert fold(snapshot_of(C1), [listing(Kind.CONTAINER, later, at=100.0)]).snapshot.containers["c1"].since == 90.0
 
 
-def test_a_whole_listing_removes_only_its_own_nodes() -> None:
+def test_full_listing_removes_only_that_nodes_containers() -> None:
     other = Container(id="c9", node_id="node-2")
-    base = fold(known(C1), [listing(Kind.CONTAINER, other, node="node-2")]).snapshot
+    base = fold(snapshot_of(C1), [listing(Kind.CONTAINER, other, node="node-2")]).snapshot
     assert set(base.containers) == {"c1", "c9"}
     assert set(fold(base, [listing(Kind.CONTAINER, at=6.0)]).snapshot.containers) == {"c9"}
 
 
-def test_a_partial_listing_removes_what_it_was_asked_for() -> None:
-    base = known(C1, Container(id="c2", node_id=N))
+def test_partial_listing_removes_only_within_its_scope() -> None:
+    base = snapshot_of(C1, Container(id="c2", node_id=N))
     part = listing(Kind.CONTAINER, at=6.0, scope=Scope(ids=frozenset({"c2"})))
     folded = fold(base, [part])
     assert set(folded.snapshot.containers) == {"c1"}
     assert folded.changes.keys == {Key(Kind.CONTAINER, "c2")}
 
 
-def test_an_older_whole_listing_is_ignored() -> None:
-    base = known(C1, at=20.0)
+def test_older_full_listing_is_ignored() -> None:
+    base = snapshot_of(C1, at=20.0)
     assert fold(base, [listing(Kind.CONTAINER, at=10.0)]).snapshot.containers == base.containers
 
 
@@ -193,16 +193,16 @@ ON_NET = Container(
 def test_disconnect_removes_the_attachment_and_the_endpoint() -> None:
     ends = (Endpoint(container_id="c1", name="one"), Endpoint(container_id="", name="lb"))
     inspected = replace(NET, inspected=True, endpoints=ends)
-    base = fold(known(ON_NET), [NetworkInspected(inspected, 5.0, N)]).snapshot
-    folded = told(base, event("network", "disconnect", "n1", name="net", container="c1"))
+    base = fold(snapshot_of(ON_NET), [NetworkInspected(inspected, 5.0, N)]).snapshot
+    folded = apply_events(base, event("network", "disconnect", "n1", name="net", container="c1"))
     assert folded.snapshot.containers["c1"].networks == ()
     assert [e.name for e in folded.snapshot.networks["n1"].endpoints] == ["lb"]
     assert folded.dirty == frozenset()
 
 
-def test_connect_asks_for_the_container_and_the_endpoints_on_screen() -> None:
-    base = fold(known(C1), [NetworkInspected(Network(id="n1", name="net", inspected=True), 5.0, N)]).snapshot
-    folded = told(base, event("network", "connect", "n1", name="net", container="c1"))
+def test_connect_marks_container_and_endpoints_dirty() -> None:
+    base = fold(snapshot_of(C1), [NetworkInspected(Network(id="n1", name="net", inspected=True), 5.0, N)]).snapshot
+    folded = apply_events(base, event("network", "connect", "n1", name="net", container="c1"))
     assert folded.dirty == {
         Dirty(Kind.CONTAINER, "id", "c1", N),
         Dirty(Kind.NETWORK, "endpoints", "n1", N),
@@ -228,24 +228,24 @@ def test_endpoints_of_other_nodes_stay() -> None:
     assert [e.name for e in s.networks["n1"].endpoints] == ["a", "b"]
 
 
-def test_a_network_of_the_swarm_stays_when_its_last_task_on_a_node_goes() -> None:
-    # GIVEN a manager's view of a network of the swarm
-    base = fold(known(NET, kind=Kind.NETWORK), [listing(Kind.NODE, at=5.0)]).snapshot
-    # WHEN an engine takes down its own part of it
-    left = told(base, event("network", "destroy", "n1", name="net")).snapshot
+def test_swarm_network_survives_a_local_destroy() -> None:
+    # GIVEN a manager's view of a swarm network
+    base = fold(snapshot_of(NET, kind=Kind.NETWORK), [listing(Kind.NODE, at=5.0)]).snapshot
+    # WHEN an engine removes its local instance
+    left = apply_events(base, event("network", "destroy", "n1", name="net")).snapshot
     # THEN the network is still there, and goes only when the swarm removes it
     assert set(left.networks) == {"n1"}
     removed = replace(event("network", "remove", "n1", name="net"), scope="swarm")
-    assert told(left, removed).snapshot.networks == {}
+    assert apply_events(left, removed).snapshot.networks == {}
     # AND for an engine that does not see the swarm it is gone
-    assert told(known(NET, kind=Kind.NETWORK), event("network", "destroy", "n1")).snapshot.networks == {}
-    # BUT not by an event from before its listing, as engines replay them at the start
+    assert apply_events(snapshot_of(NET, kind=Kind.NETWORK), event("network", "destroy", "n1")).snapshot.networks == {}
+    # BUT not after an event older than the listing, as engines replay at startup
     past = replace(event("network", "destroy", "n1"), time=1.0)
-    assert set(told(known(NET, kind=Kind.NETWORK), past).snapshot.networks) == {"n1"}
+    assert set(apply_events(snapshot_of(NET, kind=Kind.NETWORK), past).snapshot.networks) == {"n1"}
 
 
-def test_a_worker_does_not_speak_for_the_swarms_networks() -> None:
-    base = known(NET, kind=Kind.NETWORK)
+def test_worker_listing_does_not_remove_swarm_networks() -> None:
+    base = snapshot_of(NET, kind=Kind.NETWORK)
     folded = fold(base, [Listing(Kind.NETWORK, (), 6.0, N, authority=False)])
     assert set(folded.snapshot.networks) == {"n1"}
 
@@ -253,12 +253,12 @@ def test_a_worker_does_not_speak_for_the_swarms_networks() -> None:
 # -- volumes, images, the swarm's own -------------------------------------------------------------------
 
 
-def test_a_volume_name_may_be_given_again() -> None:
-    base = known(Volume(name="v", node_id=N), kind=Kind.VOLUME)
-    gone = told(base, event("volume", "destroy", "v")).snapshot
+def test_volume_name_can_be_reused() -> None:
+    base = snapshot_of(Volume(name="v", node_id=N), kind=Kind.VOLUME)
+    gone = apply_events(base, event("volume", "destroy", "v")).snapshot
     assert gone.volumes == {}
-    assert told(gone, event("volume", "create", "v", at=11.0)).dirty == {Dirty(Kind.VOLUME, "id", f"{N}/v", N)}
-    assert told(gone, event("volume", "mount", "v", at=11.0)).dirty == frozenset()
+    assert apply_events(gone, event("volume", "create", "v", at=11.0)).dirty == {Dirty(Kind.VOLUME, "id", f"{N}/v", N)}
+    assert apply_events(gone, event("volume", "mount", "v", at=11.0)).dirty == frozenset()
 
 
 @pytest.mark.parametrize(
@@ -278,8 +278,8 @@ def test_a_volume_name_may_be_given_again() -> None:
         ("unheard", "of", set()),
     ],
 )
-def test_what_events_leave_to_be_asked(type: str, action: str, dirty: set[Dirty]) -> None:
-    assert told(EMPTY, event(type, action, "x")).dirty == dirty
+def test_events_mark_objects_dirty(type: str, action: str, dirty: set[Dirty]) -> None:
+    assert apply_events(EMPTY, event(type, action, "x")).dirty == dirty
 
 
 @pytest.mark.parametrize(
@@ -292,29 +292,33 @@ def test_what_events_leave_to_be_asked(type: str, action: str, dirty: set[Dirty]
         ("remove", {}, {(Kind.TASK, "node"), (Kind.ENGINE, "whole")}),
     ],
 )
-def test_node_events_ask_for_what_they_touch(action: str, more: dict[str, str], scopes: set[tuple[Kind, str]]) -> None:
-    dirty = told(EMPTY, event("node", action, "x", 10.0, "", **more)).dirty
+def test_node_events_mark_affected_kinds_dirty(
+    action: str, more: dict[str, str], scopes: set[tuple[Kind, str]]
+) -> None:
+    dirty = apply_events(EMPTY, event("node", action, "x", 10.0, "", **more)).dirty
     assert {(d.kind, d.scope) for d in dirty} == scopes
 
 
-def test_a_start_without_addresses_asks_for_them() -> None:
+def test_start_without_addresses_marks_the_container_dirty() -> None:
     waiting = replace(C1, state="created", networks=(Attachment(network="net", network_id="n1"),))
-    assert told(known(waiting), event("container", "start")).dirty == {Dirty(Kind.CONTAINER, "id", "c1", N)}
+    assert apply_events(snapshot_of(waiting), event("container", "start")).dirty == {
+        Dirty(Kind.CONTAINER, "id", "c1", N)
+    }
     host = replace(C1, state="created", networks=(Attachment(network="host", network_id="h"),))
-    assert told(known(host), event("container", "start")).dirty == frozenset()
+    assert apply_events(snapshot_of(host), event("container", "start")).dirty == frozenset()
 
 
-def test_removed_objects_of_the_swarm_go_at_once() -> None:
-    base = known(Service(id="s1", name="web", labels={STACK_LABEL: "shop"}), kind=Kind.SERVICE)
+def test_removed_swarm_objects_disappear_immediately() -> None:
+    base = snapshot_of(Service(id="s1", name="web", labels={STACK_LABEL: "shop"}), kind=Kind.SERVICE)
     assert set(base.stacks) == {"shop"}
-    folded = told(base, event("service", "remove", "s1"))
+    folded = apply_events(base, event("service", "remove", "s1"))
     assert folded.snapshot.services == {}
     assert folded.snapshot.stacks == {}
     assert folded.changes.keys == {Key(Kind.SERVICE, "s1"), Key(Kind.STACK, "shop")}
 
 
 def test_an_object_is_never_replaced_by_an_older_version() -> None:
-    base = known(Service(id="s1", version=9, name="new"), kind=Kind.SERVICE)
+    base = snapshot_of(Service(id="s1", version=9, name="new"), kind=Kind.SERVICE)
     assert (
         fold(base, [listing(Kind.SERVICE, Service(id="s1", version=8, name="old"), at=6.0)])
         .snapshot.services["s1"]
@@ -335,11 +339,11 @@ SERVICES = listing(Kind.SERVICE, Service(id="s1", name="web"))
 NODES = listing(Kind.NODE, Node(id="a", hostname="worker-5"), Node(id="b", hostname="worker-2"))
 
 
-def test_the_first_listing_of_tasks_tells_nothing() -> None:
+def test_first_task_listing_emits_no_events() -> None:
     assert fold(EMPTY, [tasks(RUNNING, at=5.0)]).events == ()
 
 
-def test_a_failure_and_its_replacement_are_told_in_order() -> None:
+def test_failure_and_replacement_events_are_ordered() -> None:
     base = fold(EMPTY, [SERVICES, NODES, tasks(RUNNING, at=5.0)]).snapshot
     failed = Task(
         id="t1",
@@ -365,7 +369,7 @@ def test_a_failure_and_its_replacement_are_told_in_order() -> None:
     assert {e.source for e in events} == {EventSource.DERIVED}
 
 
-def test_a_pending_task_is_told_once_with_its_reason() -> None:
+def test_pending_task_is_reported_once_with_its_reason() -> None:
     base = fold(EMPTY, [SERVICES, tasks(at=5.0)]).snapshot
     waits = Task(id="t1", service_id="s1", slot=1, state="pending", error="no suitable node", created=6.0, since=6.0)
     folded = fold(base, [tasks(waits, at=7.0)])
@@ -381,7 +385,7 @@ def test_a_listing_of_one_service_leaves_the_others() -> None:
     assert s.tasks_of["s1"] == 6.0
 
 
-def test_an_older_whole_listing_does_not_undo_a_newer_partial_one() -> None:
+def test_older_full_listing_does_not_undo_a_newer_partial_one() -> None:
     base = fold(EMPTY, [tasks(RUNNING, at=6.0, services=["s1"])]).snapshot
     s = fold(base, [tasks(at=5.0)]).snapshot
     assert set(s.tasks) == {"t1"}
@@ -390,7 +394,7 @@ def test_an_older_whole_listing_does_not_undo_a_newer_partial_one() -> None:
 # -- the rest -------------------------------------------------------------------------------------------
 
 
-def test_the_same_again_is_the_same_snapshot() -> None:
+def test_identical_input_returns_the_same_snapshot() -> None:
     base = fold(EMPTY, [listing(Kind.CONTAINER, C1), SERVICES, tasks(RUNNING, at=5.0)]).snapshot
     assert fold(base, [listing(Kind.CONTAINER, C1), SERVICES, tasks(RUNNING, at=5.0)]).snapshot is base
 
@@ -401,7 +405,7 @@ def test_an_empty_kind_counts_as_listed() -> None:
     assert folded.snapshot.listed == {Kind.SECRET: 5.0}
 
 
-def test_links_and_trouble_are_told() -> None:
+def test_link_changes_and_manager_problems_are_stored() -> None:
     link = Link(endpoint="unix:///x", state=LinkState.LIVE)
     folded = fold(EMPTY, [LinkChanged(link), LinkChanged(link, "n2"), ManagerProblem("no leader")])
     assert (folded.snapshot.link, folded.snapshot.links["n2"]) == (link, link)
@@ -409,12 +413,12 @@ def test_links_and_trouble_are_told() -> None:
     assert folded.changes == Changes(links=True)
 
 
-def test_a_clock_alone_is_no_news_of_an_engine() -> None:
+def test_engine_time_alone_is_not_a_change() -> None:
     base = fold(EMPTY, [EngineInfoReceived(EngineInfo(id="e", system_time=1.0), 1.0)]).snapshot
     assert not fold(base, [EngineInfoReceived(EngineInfo(id="e", system_time=2.0), 2.0)]).changes
 
 
-def test_leaving_the_swarm_forgets_what_was_its() -> None:
+def test_leaving_the_swarm_clears_its_objects() -> None:
     member = EngineInfo(id="e", swarm=SwarmMembership(node_id=N, state="active"))
     listed = [listing(Kind.CONTAINER, C1), SERVICES, listing(Kind.NETWORK, NET), tasks(RUNNING, at=5.0)]
     base = fold(EMPTY, [EngineInfoReceived(member, 1.0), *listed]).snapshot
@@ -428,7 +432,7 @@ def test_marks_and_gaps_become_events() -> None:
     folded = fold(EMPTY, [StreamMark(5.0, True, "refused", N), Gap(5.0, 65.0, N), StreamMark(66.0, False, "", N)])
     assert [(e.source.value, e.action, e.text) for e in folded.events] == [
         ("stream", "ended", "refused"),
-        ("gap", "gap", "events of 1 min may be missing"),
+        ("gap", "gap", "1 min of events may be missing"),
         ("stream", "back", ""),
     ]
     assert folded.snapshot is EMPTY

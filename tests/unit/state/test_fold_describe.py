@@ -1,4 +1,4 @@
-"""Events in words, and the words' building blocks."""
+"""Event descriptions and the text helpers behind them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
 from backends.state.wording import duration, exit_text, image_change, listing, plural, times
 
-KNOWN = fold(
+SNAPSHOT = fold(
     EMPTY,
     [
         Listing(
@@ -23,8 +23,10 @@ KNOWN = fold(
 ).snapshot
 
 
-def said(type: str, action: str, snapshot: Snapshot = KNOWN, name: str = "", **attributes: str) -> tuple[str, str]:
-    found = describe(
+def description(
+    type: str, action: str, snapshot: Snapshot = SNAPSHOT, name: str = "", **attributes: str
+) -> tuple[str, str]:
+    described = describe(
         Event(
             time=2.0,
             type=type,
@@ -35,7 +37,7 @@ def said(type: str, action: str, snapshot: Snapshot = KNOWN, name: str = "", **a
         ),
         snapshot,
     )
-    return found.severity, found.text
+    return described.severity, described.text
 
 
 @pytest.mark.parametrize(
@@ -78,7 +80,7 @@ def said(type: str, action: str, snapshot: Snapshot = KNOWN, name: str = "", **a
         ("node", "update", {"state_old": "down", "state_new": "ready"}, ("ok", "down → ready")),
         ("node", "update", {"availability_old": "active", "availability_new": "drain"}, ("chg", "active → drain")),
         ("node", "update", {"role_old": "worker", "role_new": "manager"}, ("chg", "promoted, worker → manager")),
-        ("node", "update", {"leader_old": "false", "leader_new": "true"}, ("ok", "is the leader now")),
+        ("node", "update", {"leader_old": "false", "leader_new": "true"}, ("ok", "became the leader")),
         (
             "node",
             "update",
@@ -89,21 +91,21 @@ def said(type: str, action: str, snapshot: Snapshot = KNOWN, name: str = "", **a
         ("unheard", "of", {}, ("", "")),
     ],
 )
-def test_what_events_say(type: str, action: str, attributes: dict[str, str], expected: tuple[str, str]) -> None:
-    assert said(type, action, KNOWN, "", **attributes) == expected
+def test_event_severity_and_text(type: str, action: str, attributes: dict[str, str], expected: tuple[str, str]) -> None:
+    assert description(type, action, SNAPSHOT, "", **attributes) == expected
 
 
-def test_the_worst_of_several_changes_decides() -> None:
+def test_worst_change_sets_the_severity() -> None:
     changes = {"state_old": "ready", "state_new": "down", "availability_old": "drain", "availability_new": "active"}
-    assert said("node", "update", KNOWN, "", **changes) == ("err", "ready → down, drain → active")
+    assert description("node", "update", SNAPSHOT, "", **changes) == ("err", "ready → down, drain → active")
 
 
-def test_marks_and_derived_events_are_left_alone() -> None:
+def test_marks_and_derived_events_are_unchanged() -> None:
     mark = Event(time=1.0, source=EventSource.GAP, type="container", action="die", text="x")
-    assert describe(mark, KNOWN) is mark
+    assert describe(mark, SNAPSHOT) is mark
 
 
-def test_words() -> None:
+def test_text_helpers() -> None:
     assert base_action(Event(time=1.0, action="exec_create: sh -c 'a: b'")) == "exec_create"
     assert [listing(list("abcdef"[:n])) for n in (0, 1, 2, 3, 6)] == [
         "",
@@ -124,7 +126,7 @@ def test_words() -> None:
         ("a:1", "a:2", "a:1 → 2"),
         ("reg:5000/a", "reg:5000/b", "reg:5000/a → reg:5000/b"),
         ("a:1", "b:1", "a:1 → b:1"),
-        ("a:1@sha256:x", "a:1@sha256:y", "a:1, other digest"),
+        ("a:1@sha256:x", "a:1@sha256:y", "a:1, new digest"),
         ("a:1", "a:1", "a:1"),
     ],
 )

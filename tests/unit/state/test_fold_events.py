@@ -7,16 +7,16 @@ from backends.state.fold.fold import fold
 from backends.state.fold.inputs import EngineEvents, Listing
 
 
-def test_a_scaled_service_shows_its_new_number_before_it_is_listed() -> None:
+def test_scale_event_updates_replicas_before_the_next_listing() -> None:
     # GIVEN a service of three replicas
     service = Service(id="s1", name="web", version=5, replicas=3, desired=3, running=3, has_counts=True)
-    known = fold(EMPTY, [Listing(Kind.SERVICE, [service], 10.0)]).snapshot
-    told = Event(time=11.0, type="service", action="update", id="s1", attributes={"replicas.new": "4"})
-    # WHEN the event of scaling arrives
-    folded = fold(known, [EngineEvents([told])])
-    # THEN the new number is there and the service is asked for
+    snapshot = fold(EMPTY, [Listing(Kind.SERVICE, [service], 10.0)]).snapshot
+    event = Event(time=11.0, type="service", action="update", id="s1", attributes={"replicas.new": "4"})
+    # WHEN a scale event arrives
+    folded = fold(snapshot, [EngineEvents([event])])
+    # THEN the replica count is updated and the service is marked dirty
     assert folded.snapshot.services["s1"].replicas == 4
     assert any(dirty.kind is Kind.SERVICE for dirty in folded.dirty)
-    # AND of a replay, which is older than the listing, nothing is taken
-    again = fold(known, [EngineEvents([told], replay=True)])
+    # AND a replayed event, which is older than the listing, is ignored
+    again = fold(snapshot, [EngineEvents([event], replay=True)])
     assert again.snapshot.services["s1"].replicas == 3

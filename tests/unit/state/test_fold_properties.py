@@ -1,4 +1,4 @@
-"""fold, by property: whatever happens in whatever order, it comes to what the engine would say."""
+"""Property tests for ``fold``: any sequence of inputs converges to the engine's state."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ACTIONS = ("create", "start", "die", "pause", "unpause", "rename", "destroy", "h
 
 @dataclass
 class Model:
-    """An engine that does what it is told, and its events."""
+    """A model engine that applies actions and records their events."""
 
     now: float = 100.0
     containers: dict[str, Container] = field(default_factory=dict)
@@ -29,11 +29,11 @@ class Model:
 
     def act(self, action: str, name: str) -> None:
         self.now += 1.0
-        # An engine never gives an ID twice.
+        # An engine never reuses an ID.
         id = f"{name}{self.lives.get(name, 0)}"
         c = self.containers.get(id)
         attributes = {"name": c.name if c else name}
-        told = action
+        event_action = action
         if action == "create" and c is None:
             self.containers[id] = Container(id=id, name=name, node_id=N, state="created", since=self.now)
         elif c is None:
@@ -54,10 +54,10 @@ class Model:
             del self.containers[id]
             self.lives[name] = self.lives.get(name, 0) + 1
         elif action in ("healthy", "unhealthy") and c.state == "running":
-            told = f"health_status: {action}"
+            event_action = f"health_status: {action}"
             self.containers[id] = replace(c, health=action)
         elif action in ("exec", "kill"):
-            told = "exec_create: sh" if action == "exec" else "kill"
+            event_action = "exec_create: sh" if action == "exec" else "kill"
         else:
             return
         self.events.append(
@@ -65,7 +65,7 @@ class Model:
                 time=self.now,
                 time_nano=int(self.now * 1e9),
                 type="container",
-                action=told,
+                action=event_action,
                 id=id,
                 name=attributes["name"],
                 node_id=N,
@@ -107,7 +107,7 @@ def test_any_prefix_and_a_listing_converge_to_the_listing(
 
 
 @given(ops, ops)
-def test_events_after_a_listing_come_to_the_truth_or_ask(
+def test_events_give_the_true_state_or_mark_it_dirty(
     before: list[tuple[str, str]], after: list[tuple[str, str]]
 ) -> None:
     model = play(before)
@@ -115,16 +115,16 @@ def test_events_after_a_listing_come_to_the_truth_or_ask(
     model.events.clear()
     play(after, model)
     folded = fold(EMPTY, [first, EngineEvents(model.events)])
-    asked = {d.id for d in folded.dirty}
+    dirty_ids = {d.id for d in folded.dirty}
     for id in model.containers.keys() | folded.snapshot.containers.keys():
-        assert folded.snapshot.containers.get(id) == model.containers.get(id) or id in asked
+        assert folded.snapshot.containers.get(id) == model.containers.get(id) or id in dirty_ids
 
 
 @given(ops, ops, ops)
-def test_a_listing_that_was_under_way_undoes_nothing(
+def test_in_flight_listing_undoes_nothing(
     before: list[tuple[str, str]], during: list[tuple[str, str]], after: list[tuple[str, str]]
 ) -> None:
-    # GIVEN a listing asked in the middle and answered at the end
+    # GIVEN a listing requested in the middle and received at the end
     model = play(before)
     first = model.listing()
     model.events.clear()
@@ -132,13 +132,13 @@ def test_a_listing_that_was_under_way_undoes_nothing(
     late = model.listing()
     play(after, model)
     folded = fold(EMPTY, [first, EngineEvents(model.events), late])
-    asked = {d.id for d in folded.dirty}
+    dirty_ids = {d.id for d in folded.dirty}
     for id in model.containers.keys() | folded.snapshot.containers.keys():
-        assert folded.snapshot.containers.get(id) == model.containers.get(id) or id in asked
+        assert folded.snapshot.containers.get(id) == model.containers.get(id) or id in dirty_ids
 
 
 @given(ops, ops, st.data())
-def test_doubles_change_nothing(
+def test_duplicate_events_change_nothing(
     before: list[tuple[str, str]], after: list[tuple[str, str]], data: st.DataObject
 ) -> None:
     model = play(before)
@@ -152,7 +152,7 @@ def test_doubles_change_nothing(
 
 
 @given(ops, ops)
-def test_a_batch_is_its_parts_one_by_one(before: list[tuple[str, str]], after: list[tuple[str, str]]) -> None:
+def test_batch_equals_its_inputs_one_by_one(before: list[tuple[str, str]], after: list[tuple[str, str]]) -> None:
     model = play(before)
     first = model.listing()
     model.events.clear()
@@ -163,10 +163,10 @@ def test_a_batch_is_its_parts_one_by_one(before: list[tuple[str, str]], after: l
     keys: frozenset[Key] = frozenset()
     parts: list[Input] = [first, *(EngineEvents([e]) for e in model.events), model.listing()]
     for part in parts:
-        one = fold(snapshot, [part])
-        snapshot, keys = one.snapshot, keys | one.changes.keys
-        events += one.events
-        dirty |= one.dirty
+        result = fold(snapshot, [part])
+        snapshot, keys = result.snapshot, keys | result.changes.keys
+        events += result.events
+        dirty |= result.dirty
     assert content(snapshot) == content(at_once.snapshot)
     assert tuple(events) == at_once.events
     assert keys == at_once.changes.keys
@@ -200,24 +200,24 @@ task_lists = st.dictionaries(
 
 def _tasks(states: dict[str, tuple[str, bool]], at: float, before: dict[str, Task]) -> dict[str, Task]:
     """Tasks as a listing at ``at`` would have them: times differ only where the state does."""
-    found: dict[str, Task] = {}
-    for id, (state, wrong) in states.items():
+    tasks: dict[str, Task] = {}
+    for id, (state, has_error) in states.items():
         old = before.get(id)
-        error = "some error" if wrong and state == "pending" else ""
+        error = "some error" if has_error and state == "pending" else ""
         if old is not None and (old.state, old.error) == (state, error):
-            found[id] = old
+            tasks[id] = old
         else:
             created = old.created if old is not None else at
             same = old is not None and old.state == state != "pending"
             since = old.since if same and old is not None else at
-            found[id] = Task(
+            tasks[id] = Task(
                 id=id, service_id="s", slot=1, state=state, error=error, created=created, since=since, version=int(at)
             )
-    return found
+    return tasks
 
 
 @given(task_lists, task_lists, task_lists)
-def test_what_two_listings_tell_agrees_with_one_that_skips_between(
+def test_skipping_a_listing_invents_no_task_events(
     a: dict[str, tuple[str, bool]], b: dict[str, tuple[str, bool]], c: dict[str, tuple[str, bool]]
 ) -> None:
     one = _tasks(a, 10.0, {})
@@ -229,16 +229,16 @@ def test_what_two_listings_tell_agrees_with_one_that_skips_between(
     stepwise = fold(base, [second, third])
     directly = fold(base, [third])
     assert stepwise.snapshot.tasks == directly.snapshot.tasks == three
-    told = [(e.id, e.action, e.time_nano, e.text) for e in stepwise.events]
+    reported = [(e.id, e.action, e.time_nano, e.text) for e in stepwise.events]
     for e in directly.events:
-        assert (e.id, e.action, e.time_nano, e.text) in told
-    # AND nothing is told twice
-    assert len(told) == len(set(told))
+        assert (e.id, e.action, e.time_nano, e.text) in reported
+    # AND no event is reported twice
+    assert len(reported) == len(set(reported))
 
 
 @given(ops, ops)
 @settings(max_examples=30)
-def test_nothing_that_is_given_is_changed(before: list[tuple[str, str]], after: list[tuple[str, str]]) -> None:
+def test_inputs_are_not_mutated(before: list[tuple[str, str]], after: list[tuple[str, str]]) -> None:
     model = play(before)
     base = fold(EMPTY, [model.listing()]).snapshot
     was = copy.deepcopy(content(base))

@@ -1,4 +1,4 @@
-"""Health: state words and sentences of services, nodes, networks, containers, quorum; findings; placement."""
+"""Health of services, nodes, networks, containers and the quorum; findings; placement."""
 
 from __future__ import annotations
 
@@ -85,59 +85,59 @@ def pending(slot: int, error: str = "no suitable node (scheduling constraints no
     )
 
 
-def judge(service: Service, *tasks: Task, nodes: dict[str, Node] | None = None) -> Any:
+def health_of(service: Service, *tasks: Task, nodes: dict[str, Node] | None = None) -> Any:
     return service_health(service, tasks, nodes or {}, NOW)
 
 
 # -- services -------------------------------------------------------------------------------------------
 
 
-def test_failing_says_how_many_run_which_slots_and_how_often() -> None:
+def test_failing_service_reports_replicas_slots_and_failures() -> None:
     tasks = [running(1), *(failed(slot, NOW - 10 * n) for slot in (2, 3, 4) for n in range(1, 4))]
-    h = judge(WORKER, *tasks)
+    h = health_of(WORKER, *tasks)
     assert (h.word, h.replicas, h.failures, h.severity) == ("failing", "1/4", 9, "err")
     assert h.reason == "1 of 4 replicas runs; slots 2, 3 and 4 have failed 9 times in 10 min"
     assert h.error == "task: non-zero exit (126)"
     assert h.since == NOW - 30
 
 
-def test_failures_that_fill_the_kept_history_are_at_least_so_many() -> None:
-    h = judge(replace(WORKER, replicas=1), *(failed(1, NOW - 10 * n) for n in range(1, 6)))
+def test_failure_count_is_a_minimum_when_history_is_full() -> None:
+    h = health_of(replace(WORKER, replicas=1), *(failed(1, NOW - 10 * n) for n in range(1, 6)))
     assert h.at_least
     assert "at least 5 times" in h.reason
 
 
-def test_failures_of_long_ago_do_not_count() -> None:
-    h = judge(WORKER, *(running(i) for i in range(1, 4)), failed(4, NOW - 700))
+def test_old_failures_do_not_count() -> None:
+    h = health_of(WORKER, *(running(i) for i in range(1, 4)), failed(4, NOW - 700))
     assert (h.word, h.failures) == ("starting", 0)
 
 
-def test_enough_running_is_healthy_whatever_failed() -> None:
-    h = judge(WORKER, *(running(i) for i in range(1, 5)), failed(4, NOW - 5))
+def test_all_replicas_running_is_healthy_despite_a_failure() -> None:
+    h = health_of(WORKER, *(running(i) for i in range(1, 5)), failed(4, NOW - 5))
     assert (h.word, h.failures, h.error) == ("healthy", 1, "task: non-zero exit (126)")
     assert h.until == NOW + 595
 
 
-def test_a_replica_that_failed_again_and_again_is_not_healthy_the_moment_it_starts() -> None:
-    # GIVEN one replica that ends after each start, and has just been started again
+def test_crash_looping_replica_is_not_healthy_right_after_start() -> None:
+    # GIVEN a replica that exits after each start and has just been restarted
     ended = [failed(1, NOW - 10 * n) for n in range(1, 4)]
-    h = judge(replace(WORKER, replicas=1), running(1, since=NOW - 2), *ended)
+    h = health_of(replace(WORKER, replicas=1), running(1, since=NOW - 2), *ended)
     # THEN it is failing until it has run for a while
     assert (h.word, h.replicas, h.until) == ("failing", "1/1", NOW + 28)
     assert h.reason == "1 of 1 replicas runs again; slot 1 has failed 3 times in 10 min"
-    # AND healthy after that, or where it failed but once
-    assert judge(replace(WORKER, replicas=1), running(1, since=NOW - 31), *ended).word == "healthy"
-    assert judge(replace(WORKER, replicas=1), running(1, since=NOW - 2), ended[0]).word == "healthy"
+    # AND healthy after that, or if it failed only once
+    assert health_of(replace(WORKER, replicas=1), running(1, since=NOW - 31), *ended).word == "healthy"
+    assert health_of(replace(WORKER, replicas=1), running(1, since=NOW - 2), ended[0]).word == "healthy"
 
 
-def test_pending_keeps_the_swarms_words() -> None:
-    h = judge(replace(WORKER, replicas=1), pending(1))
+def test_pending_service_keeps_the_scheduler_message() -> None:
+    h = health_of(replace(WORKER, replicas=1), pending(1))
     assert (h.word, h.replicas) == ("pending", "0/1")
     assert h.error.startswith("no suitable node")
     assert h.since == NOW - 60
 
 
-def test_a_rollout_tells_how_far_it_is() -> None:
+def test_rollout_reports_its_progress() -> None:
     s = replace(
         WORKER,
         previous_image="shop/worker:1.9",
@@ -145,69 +145,69 @@ def test_a_rollout_tells_how_far_it_is() -> None:
         update_config=RolloutConfig(max_failure_ratio=0.5),
     )
     old = [running(i, image="shop/worker:1.9") for i in (2, 3, 4)]
-    h = judge(s, running(1, created=NOW - 20), *old, failed(1, NOW - 25))
+    h = health_of(s, running(1, created=NOW - 20), *old, failed(1, NOW - 25))
     assert (h.word, h.updated) == ("updating", 1)
     assert h.reason == "1 of 4 replicas on shop/worker:1.10; 1 failure of 2 allowed; about 1 min left"
 
 
 @pytest.mark.parametrize(
     ("state", "done", "does"),
-    [("updating", "restarted", "restarts"), ("rollback_started", "rolled back", "rolls back")],
+    [("updating", "restarted", "restarting"), ("rollback_started", "rolled back", "rolling back")],
 )
 def test_a_rollout_of_the_same_image_counts_new_tasks(state: str, done: str, does: str) -> None:
     s = replace(WORKER, previous_image="shop/worker:1.10", update=UpdateStatus(state=state, started=NOW - 30))
-    h = judge(s, running(1, created=NOW - 20), running(2), running(3), running(4))
+    h = health_of(s, running(1, created=NOW - 20), running(2), running(3), running(4))
     assert h.updated == 1
-    # THEN the image, which all have, is not what tells them apart
+    # THEN the message does not name the image, which all tasks share
     assert h.reason == f"1 of 4 replicas {done}; about 1 min left"
     assert service_health(s, None, {}, NOW).reason == does
 
 
 def test_a_paused_update_is_degraded_with_the_engines_message() -> None:
     s = replace(WORKER, replicas=1, update=UpdateStatus(state="paused", message="update paused due to failure"))
-    h = judge(s, running(1))
+    h = health_of(s, running(1))
     assert (h.word, h.error) == ("degraded", "update paused due to failure")
 
 
-def test_words_of_services_at_rest() -> None:
-    assert judge(replace(WORKER, replicas=0)).word == "stopped"
-    assert judge(WORKER, running(1)).word == "starting"
+def test_states_of_stopped_starting_and_global_services() -> None:
+    assert health_of(replace(WORKER, replicas=0)).word == "stopped"
+    assert health_of(WORKER, running(1)).word == "starting"
     glob = Service(id="s", mode=Mode.GLOBAL, desired=2, running=2, has_counts=True)
-    assert judge(glob, running(0, "n1"), running(0, "n2")).word == "healthy"
-    assert judge(replace(glob, desired=0)).word == "pending"
+    assert health_of(glob, running(0, "n1"), running(0, "n2")).word == "healthy"
+    assert health_of(replace(glob, desired=0)).word == "pending"
 
 
-def test_a_global_service_wants_a_task_on_each_node_that_it_belongs_on() -> None:
-    # GIVEN three nodes, on one of which the task is down for its restart: the engine counts two that are meant to run
+def test_global_service_desires_one_task_per_eligible_node() -> None:
+    # GIVEN three nodes, one with its task down for a restart, so that the engine reports two desired tasks
     nodes = {id: Node(id=id, state="ready") for id in ("n1", "n2", "n3")}
     glob = Service(id="s", mode=Mode.GLOBAL, desired=2, running=2, has_counts=True)
     tasks = [running(0, "n1"), running(0, "n2"), running(0, "n3", state="shutdown", desired_state="shutdown")]
-    # THEN three are wanted, also before the tasks were read
-    assert judge(glob, *tasks, nodes=nodes).replicas == "2/3"
+    # THEN three are desired, even before tasks are loaded
+    assert health_of(glob, *tasks, nodes=nodes).replicas == "2/3"
     assert service_health(glob, None, nodes, NOW).replicas == "2/3"
-    # WHEN the third is down, drained, or not among those that are asked for THEN two are; a paused one keeps its task
+    # WHEN the third is down, drained or excluded by a constraint THEN two are; a paused node keeps its task
     for change in ({"state": "down"}, {"availability": "drain"}, {"availability": "pause"}):
-        assert judge(glob, *tasks, nodes=nodes | {"n3": replace(nodes["n3"], **change)}).replicas == "2/2"
-    assert judge(replace(glob, constraints=("node.id!=n3",)), *tasks, nodes=nodes).replicas == "2/2"
-    assert judge(glob, *tasks, nodes=nodes | {"n2": replace(nodes["n2"], availability="pause")}).replicas == "2/3"
+        assert health_of(glob, *tasks, nodes=nodes | {"n3": replace(nodes["n3"], **change)}).replicas == "2/2"
+    assert health_of(replace(glob, constraints=("node.id!=n3",)), *tasks, nodes=nodes).replicas == "2/2"
+    assert health_of(glob, *tasks, nodes=nodes | {"n2": replace(nodes["n2"], availability="pause")}).replicas == "2/3"
 
 
-def test_counts_alone_are_enough() -> None:
+def test_health_from_counts_without_tasks() -> None:
     counted = replace(WORKER, running=4, desired=4, has_counts=True)
     assert service_health(counted, None, {}, NOW).word == "healthy"
     assert (
         service_health(replace(counted, running=3), None, {}, NOW).reason
-        == "3 of 4 replicas; its tasks are not read yet"
+        == "3 of 4 replicas; its tasks are not loaded yet"
     )
 
 
 def test_tasks_on_a_node_that_is_down_do_not_run() -> None:
     nodes = {"n1": Node(id="n1", state="down"), "n2": Node(id="n2", state="ready")}
-    h = judge(replace(WORKER, replicas=2), running(1, "n1"), running(2, "n2"), nodes=nodes)
+    h = health_of(replace(WORKER, replicas=2), running(1, "n1"), running(2, "n2"), nodes=nodes)
     assert h.running == 1
 
 
-def test_newer_counts_decide_but_for_nodes_that_are_down() -> None:
+def test_newer_counts_win_except_for_down_nodes() -> None:
     nodes = {"n1": Node(id="n1", state="down")}
     tasks = [running(1, "n1"), running(2, "n2")]
     counted = replace(WORKER, replicas=2, running=2, has_counts=True)
@@ -217,13 +217,13 @@ def test_newer_counts_decide_but_for_nodes_that_are_down() -> None:
 
 def test_jobs() -> None:
     job = Service(id="s", mode=Mode.REPLICATED_JOB, replicas=2, completed=2, has_counts=True)
-    assert judge(job).word == "complete"
-    assert judge(replace(job, completed=1), running(1)).word == "running"
-    assert judge(replace(job, completed=0), failed(1, NOW - 5)).word == "failing"
+    assert health_of(job).word == "complete"
+    assert health_of(replace(job, completed=1), running(1)).word == "running"
+    assert health_of(replace(job, completed=0), failed(1, NOW - 5)).word == "failing"
 
 
-def test_slots_have_their_current_task_and_their_past() -> None:
-    h = judge(replace(WORKER, replicas=1), running(1, created=NOW), failed(1, NOW - 20), failed(1, NOW - 40))
+def test_slots_have_a_current_task_and_history() -> None:
+    h = health_of(replace(WORKER, replicas=1), running(1, created=NOW), failed(1, NOW - 20), failed(1, NOW - 40))
     (slot,) = h.slots
     assert (slot.word, slot.failures, [t.since for t in slot.past]) == ("running", 2, [NOW - 20, NOW - 40])
 
@@ -243,7 +243,7 @@ def test_slots_have_their_current_task_and_their_past() -> None:
         ("remove", "shutdown"),
     ],
 )
-def test_task_words(state: str, word: str) -> None:
+def test_task_states(state: str, word: str) -> None:
     assert task_word(Task(id="t", state=state)) == word
 
 
@@ -262,7 +262,7 @@ def test_task_words(state: str, word: str) -> None:
         ({"state": "ready", "manager": ManagerStatus(reachability="unreachable")}, "degraded"),
     ],
 )
-def test_node_words(more: dict[str, Any], word: str) -> None:
+def test_node_states(more: dict[str, Any], word: str) -> None:
     assert node_health(Node(id="n", **more)).word == word
 
 
@@ -279,13 +279,13 @@ def test_node_words(more: dict[str, Any], word: str) -> None:
         ({"state": "made up"}, "unknown", "warn"),
     ],
 )
-def test_container_words(more: dict[str, Any], word: str, level: str) -> None:
+def test_container_states(more: dict[str, Any], word: str, level: str) -> None:
     h = container_health(Container(id="c", **more))
     assert (h.word, h.severity) == (word, level)
     assert severity(h.word) == level
 
 
-def test_a_network_fills() -> None:
+def test_network_health_follows_address_usage() -> None:
     net = overlay("net", "10.0.12.0/27")
     h = network_health(net, AddressUse("10.0.12.0/27", 27, 29))
     assert (h.word, h.reason) == ("filling", "27 of 29 addresses used in 10.0.12.0/27; 2 more fit")
@@ -307,11 +307,11 @@ def manager(id: str, reachability: str = "reachable", leader: bool = False) -> N
     )
 
 
-def cluster(*things: Any, error: str = "", control: bool = True) -> Snapshot:
+def cluster(*objects: Any, error: str = "", control: bool = True) -> Snapshot:
     info = EngineInfo(
         id="e", swarm=SwarmMembership(node_id="m1", state="active", control_available=control, error=error, managers=3)
     )
-    return fold(snapshot(*things), [EngineInfoReceived(info, 5.0)]).snapshot
+    return fold(snapshot(*objects), [EngineInfoReceived(info, 5.0)]).snapshot
 
 
 def test_quorum_counts() -> None:
@@ -389,7 +389,7 @@ def test_platforms() -> None:
 LOKI = Service(id="s", name="observe_loki", replicas=1, constraints=("node.labels.disk==ssd",))
 
 
-def test_why_pending_says_it_in_a_sentence() -> None:
+def test_why_pending_explains_unmet_constraints() -> None:
     nodes = [node(f"w{i}") for i in range(6)]
     s = snapshot(LOKI, pending(1), *nodes, node("worker-5", {"disk": "ssd"}, state="down"))
     why = why_pending(s.services["s"], s)
@@ -416,11 +416,15 @@ def test_commands_of_remedies_are_quoted() -> None:
     [
         (Service(id="s"), [node("a", availability="drain")], "a is drained"),
         (Service(id="s", resources=Resources(reserve_memory=9 << 30)), [node("a")], "a has 8 GiB free"),
-        (Service(id="s", platforms=("linux/arm64",)), [node("a"), node("b")], "2 nodes are unfit: is linux/x86_64"),
+        (
+            Service(id="s", platforms=("linux/arm64",)),
+            [node("a"), node("b")],
+            "2 nodes are unsuitable: linux/x86_64",
+        ),
         (
             Service(id="s", log_driver="fancy"),
             [node("a", plugins=(Plugin(type="Log", name="json-file"),))],
-            "a is unfit: no plugin fancy",
+            "a is unsuitable: no plugin fancy",
         ),
         (
             Service(id="s", resources=Resources(reserve_generic=(("GPU", 2),))),
@@ -430,15 +434,15 @@ def test_commands_of_remedies_are_quoted() -> None:
         (
             Service(id="s", mounts=(MountSpec(source="d", driver="rexray"),)),
             [node("a", plugins=(Plugin(type="Volume", name="local"),))],
-            "a is unfit: no plugin rexray",
+            "a is unsuitable: no plugin rexray",
         ),
         (
             Service(id="s", mounts=(MountSpec(source="d", driver="rexray"),)),
             [node("a", plugins=(Plugin(type="Volume", name="rexray:latest"),))],
-            "1 node of 1 would take it",
+            "1 node of 1 could run it",
         ),
         (Service(id="s", constraints=("node.role!=worker",)), [node("a")], "a has role worker"),
-        (Service(id="s"), [node("a"), node("b")], "2 nodes of 2 would take it"),
+        (Service(id="s"), [node("a"), node("b")], "2 nodes of 2 could run it"),
         (Service(id="s"), [], "no nodes known"),
     ],
 )
@@ -453,37 +457,37 @@ def test_host_ports_and_replicas_per_node() -> None:
     mine = Task(id="m", service_id="s", slot=1, node_id="b", state="running")
     verdicts = {v.node.id: v.reasons for v in placement(s, snapshot(taken, s, held, mine, node("a"), node("b"))).nodes}
     assert verdicts["a"] == ("port 80 taken by edge",)
-    assert verdicts["b"] == ("port 80 taken by s", "has 1 of 1")
+    assert verdicts["b"] == ("port 80 taken by s", "has 1 (max 1)")
 
 
-def test_a_task_keeps_what_it_reserved_until_it_has_ended() -> None:
+def test_task_holds_its_reservations_until_it_ends() -> None:
     big = Resources(reserve_memory=6 << 30, reserve_generic=(("GPU", 1),))
     wants = Service(id="s", name="s", resources=big, max_per_node=1)
-    # GIVEN a node whose room is taken by a task of a service that was removed, on its way out
+    # GIVEN a node whose resources are reserved by a stopping task of a removed service
     leaving = Task(id="t", service_id="gone", node_id="a", state="running", desired_state="shutdown", resources=big)
     machine = node("a", generic=(("GPU", 1),))
     full = snapshot(wants, leaving, machine)
     assert placement(wants, full).summary == "a has 2 GiB free and has 0 GPU free"
     assert capacity(wants, full).more == 0
-    # AND one of its own on the way out: it has the room, and is no replica any more
+    # AND the service's own stopping task holds resources too, but no longer counts as a replica
     own = replace(leaving, service_id="s")
     assert placement(wants, snapshot(wants, own, machine)).summary == "a has 2 GiB free and has 0 GPU free"
-    # WHEN it has ended THEN there is room
+    # WHEN it has ended THEN the node fits
     ended = snapshot(wants, replace(own, state="shutdown"), machine)
     assert placement(wants, ended).fitting
-    # AND what an old task reserved counts, not what its service asks for now
+    # AND an old task counts with its own reservations, not those of the current spec
     small = replace(own, resources=Resources(), desired_state="running")
     assert placement(replace(wants, max_per_node=0), snapshot(wants, small, machine)).fitting
 
 
-def test_only_the_swarm_knows_where_a_cluster_volume_can_be_had() -> None:
+def test_cluster_volume_placement_follows_the_scheduler_message() -> None:
     service = Service(id="s", name="s", mounts=(MountSpec(type="cluster", source="csi-1"),))
-    known = snapshot(service, node("a"))
-    assert placement(service, known).unknown == "cluster volume csi-1"
-    # WHEN the swarm says that it cannot THEN no node takes it
-    said = placement(service, known, "no suitable node (cannot fulfill requested CSI volume mounts on 1 node)")
-    assert not said.fitting
-    assert said.summary == "a has no cluster volume csi-1"
+    current = snapshot(service, node("a"))
+    assert placement(service, current).unknown == "cluster volume csi-1"
+    # WHEN the scheduler reports that the volume is unavailable THEN no node fits
+    rejected = placement(service, current, "no suitable node (cannot fulfill requested CSI volume mounts on 1 node)")
+    assert not rejected.fitting
+    assert rejected.summary == "a has no cluster volume csi-1"
 
 
 # -- findings -------------------------------------------------------------------------------------------
@@ -491,7 +495,7 @@ def test_only_the_swarm_knows_where_a_cluster_volume_can_be_had() -> None:
 
 def test_findings_come_worst_first() -> None:
     tasks = [running(1), failed(2, NOW - 20, since=NOW - 20)]
-    things = [
+    objects = [
         replace(WORKER, replicas=2),
         *tasks,
         replace(LOKI, id="l"),
@@ -508,65 +512,65 @@ def test_findings_come_worst_first() -> None:
         ),
         *(Task(id=f"a{i}", service_id="a", slot=1, state="running", networks=()) for i in range(1)),
     ]
-    found = findings(cluster(*things), NOW)
-    assert [(f.word, f.name) for f in found] == [
+    problems = findings(cluster(*objects), NOW)
+    assert [(f.word, f.name) for f in problems] == [
         ("failing", "shop_worker"),
         ("down", "worker-5"),
         ("pending", "observe_loki"),
         ("updating", "api"),
     ]
-    failing = found[0]
+    failing = problems[0]
     assert failing.suggestions == ("logs", "open", "rollback")
     assert failing.hint == "roll back to shop/worker:1.9"
     assert failing.error == "task: non-zero exit (126)"
-    assert "heartbeat failure" in found[1].message
-    assert found[2].message.startswith("0 of 1 replicas; no suitable node: ")
+    assert "heartbeat failure" in problems[1].message
+    assert problems[2].message.startswith("0 of 1 replicas; no suitable node: ")
 
 
 def test_a_lost_quorum_is_the_first_finding() -> None:
-    found = findings(cluster(manager("m1"), manager("m2"), manager("m3"), error="no leader at all"), NOW)
-    assert (found[0].kind, found[0].word, found[0].error) == (Kind.SWARM, "failed", "no leader at all")
+    problems = findings(cluster(manager("m1"), manager("m2"), manager("m3"), error="no leader at all"), NOW)
+    assert (problems[0].kind, problems[0].word, problems[0].error) == (Kind.SWARM, "failed", "no leader at all")
 
 
-def test_a_swarm_of_which_nothing_could_be_read_is_not_well() -> None:
-    # GIVEN a manager that was asked for the first time when there was no leader any more
-    known = dataclasses.replace(cluster(), manager_problem="The swarm has no leader.")
+def test_leaderless_swarm_without_data_is_a_finding() -> None:
+    # GIVEN a manager that was first queried after the swarm lost its leader
+    current = dataclasses.replace(cluster(), manager_problem="The swarm has no leader.")
     # THEN that is a finding, though nothing is known of any manager
-    first = findings(known, NOW)[0]
+    first = findings(current, NOW)[0]
     assert (first.severity, first.error) == ("err", "The swarm has no leader.")
 
 
-def test_a_plain_engine_has_its_troubles_too() -> None:
+def test_restarting_container_on_a_plain_engine_is_a_finding() -> None:
     s = snapshot(Container(id="c", name="loop", node_id="node-1", state="restarting", exit_code=1))
     (finding,) = findings(s, NOW)
-    assert (finding.word, finding.message) == ("failing", "its engine restarts it again and again (exit 1)")
+    assert (finding.word, finding.message) == ("failing", "keeps restarting (exit 1)")
 
 
-def test_a_service_that_lacks_replicas_and_does_not_move_is_found() -> None:
+def test_stalled_replicas_are_a_finding() -> None:
     # GIVEN a replica that is being prepared, as while its image is pulled
     waits = running(2, state="preparing", since=NOW)
     s = cluster(replace(WORKER, replicas=2), running(1), waits)
     assert findings(s, NOW + 60) == ()
-    # WHEN nothing happens for minutes THEN it is not called a start any more
+    # WHEN nothing happens for minutes THEN it no longer counts as starting
     (finding,) = findings(s, NOW + 180)
     assert (finding.check, finding.severity) == ("replicas", "warn")
-    assert finding.message == "1 of 2 replicas; the others do not start"
+    assert finding.message == "1 of 2 replicas; the others are not starting"
 
 
-def test_a_certificate_that_ends_soon() -> None:
+def test_expiring_root_certificate_is_a_finding() -> None:
     base = cluster(manager("m1", leader=True))
     s = fold(base, []).snapshot
     from dataclasses import replace as with_
 
     (finding,) = findings(with_(s, swarm=Swarm(id="x", ca_expires=NOW + 86400 * 3)), NOW)
-    assert finding.message == "its root certificate ends in 3 d"
+    assert finding.message == "its root certificate expires in 3 d"
 
 
 def test_all_healthy_finds_nothing() -> None:
     assert findings(cluster(manager("m1", leader=True), replace(WORKER, replicas=1), running(1)), NOW) == ()
 
 
-def test_services_are_judged_again_only_when_something_of_theirs_changed() -> None:
+def test_service_health_is_recomputed_only_on_change() -> None:
     s = snapshot(replace(WORKER, replicas=1), Service(id="b", replicas=0), running(1))
     first = services_health(s, NOW)
     assert services_health(s, NOW + 1) is first
@@ -574,7 +578,7 @@ def test_services_are_judged_again_only_when_something_of_theirs_changed() -> No
     second = services_health(later, NOW + 1)
     assert second["b"] is first["b"]
     assert second["s"].word == "failing"
-    # AND time alone ends it
+    # AND the failure expires with time
     assert services_health(later, NOW + 601)["s"].word == "starting"
 
 

@@ -1,4 +1,4 @@
-"""Whom a service names: in its environment, command and labels."""
+"""Host names that a service mentions in its environment, command and labels."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from backends.state.mentions import hosts, mentioned
         ("EMPTY=", []),
     ],
 )
-def test_a_host_is_told_from_users_paths_and_schemes(pair: str, named: list[str]) -> None:
+def test_hosts_are_distinguished_from_users_paths_and_schemes(pair: str, named: list[str]) -> None:
     assert [host.name for host in hosts(Service(id="a", env=(pair,)))] == named
 
 
-def test_a_command_and_labels_name_only_what_is_surely_a_host() -> None:
+def test_command_and_labels_yield_only_definite_hosts() -> None:
     service = Service(
         id="a",
         args=("worker", "--broker=redis:6379", "--db-host=db", "web"),
@@ -42,8 +42,8 @@ def test_a_command_and_labels_name_only_what_is_surely_a_host() -> None:
     ]
 
 
-def test_a_name_means_the_service_that_is_nearest() -> None:
-    # GIVEN two services that are "db" in their own stacks, one of which shares a network, and one by that very name
+def test_name_resolves_to_the_nearest_service() -> None:
+    # GIVEN two services with the alias "db" in different stacks, one on a shared network, and a service named "db"
     def service(name: str, *networks: str, env: tuple[str, ...] = ()) -> Service:
         stack, _, short = name.rpartition("_")
         on = tuple(ServiceNetwork(target=network, aliases=(short,)) for network in networks)
@@ -54,6 +54,6 @@ def test_a_name_means_the_service_that_is_nearest() -> None:
     web, far = service("shop_web", "front", env=env), service("shop_far", env=env)
     snapshot = Snapshot(services={one.id: one for one in (*services, web, far)})
 
-    # THEN a network of both decides, then the stack; the full name counts everywhere
+    # THEN a shared network wins, then the same stack; a full name matches anywhere
     assert [one.service.name for one in mentioned(web, snapshot)] == ["other_db", "other_cache"]
     assert [one.service.name for one in mentioned(far, snapshot)] == ["shop_db", "shop_web", "other_cache"]

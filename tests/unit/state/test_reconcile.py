@@ -1,4 +1,4 @@
-"""The agenda: what is asked when, decided without any clock."""
+"""Scheduling of engine queries by the agenda, with simulated time."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from backends.state.fold.inputs import Dirty, Listing, Scope
 N = "node-1"
 
 
-class Round:
-    """Plays an engine that answers everything at once."""
+class Simulation:
+    """Drives an agenda against an engine that responds instantly."""
 
     def __init__(self, *kinds: Kind, manager: bool = True, services: Iterable[str] = ()) -> None:
         self.agenda = Agenda()
@@ -29,364 +29,364 @@ class Round:
         self.snapshot: Snapshot = EMPTY
         self.sizes: dict[Kind, int] = {}
 
-    def know(self, kind: Kind, *values: Value) -> None:
+    def load(self, kind: Kind, *values: Value) -> None:
         self.snapshot = fold(self.snapshot, [Listing(kind, values, self.now, N)]).snapshot
 
     def run(self, seconds: float) -> list[tuple[float, EngineQuery]]:
-        """Returns the questions asked until then."""
-        end, asked = self.now + seconds, list[tuple[float, EngineQuery]]()
+        """Advances the time and returns the queries sent."""
+        end, sent = self.now + seconds, list[tuple[float, EngineQuery]]()
         while True:
-            soonest, asks = self.agenda.next(self.now, self.snapshot)
-            for ask in asks:
-                asked.append((round(self.now, 2), ask))
-                self.agenda.on_sent(ask, self.now)
-                self.agenda.on_response(ask, self.now, self.sizes.get(ask.kind, 100), 1)
-            if not asks:
+            soonest, queries = self.agenda.next(self.now, self.snapshot)
+            for query in queries:
+                sent.append((round(self.now, 2), query))
+                self.agenda.on_sent(query, self.now)
+                self.agenda.on_response(query, self.now, self.sizes.get(query.kind, 100), 1)
+            if not queries:
                 if soonest is None or soonest > end:
                     self.now = end
-                    return asked
+                    return sent
                 self.now = soonest
 
 
-def of(kind: Kind, asked: list[tuple[float, EngineQuery]]) -> list[tuple[float, Scope | None]]:
-    return [(at, ask.scope) for at, ask in asked if ask.kind is kind]
+def of(kind: Kind, sent: list[tuple[float, EngineQuery]]) -> list[tuple[float, Scope | None]]:
+    return [(at, query.scope) for at, query in sent if query.kind is kind]
 
 
-def test_shares() -> None:
+def test_poll_interval_scales_with_size_within_bounds() -> None:
     assert PollRate(100.0, 2.0, 30.0).interval(10) == 2.0
     assert PollRate(100.0, 2.0, 30.0).interval(1000) == 10.0
     assert PollRate(100.0, 2.0, 30.0).interval(10**9) == 30.0
 
 
-def test_a_wanted_kind_is_listed_at_once_and_then_repaired() -> None:
-    asked = of(Kind.CONTAINER, Round(Kind.CONTAINER).run(100))
-    assert asked == [(0.0, None), (30.0, None), (60.0, None), (90.0, None)]
+def test_watched_kind_is_listed_immediately_then_periodically() -> None:
+    sent = of(Kind.CONTAINER, Simulation(Kind.CONTAINER).run(100))
+    assert sent == [(0.0, None), (30.0, None), (60.0, None), (90.0, None)]
 
 
-def test_large_kinds_are_repaired_less_often() -> None:
-    round = Round(Kind.CONTAINER)
-    round.sizes[Kind.CONTAINER] = 13_000_000
-    assert of(Kind.CONTAINER, round.run(299)) == [(0.0, None)]
+def test_large_listings_are_polled_less_often() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.sizes[Kind.CONTAINER] = 13_000_000
+    assert of(Kind.CONTAINER, sim.run(299)) == [(0.0, None)]
 
 
-def test_counts_are_polled_by_their_size() -> None:
-    small, large = Round(Kind.SERVICE), Round(Kind.SERVICE)
+def test_count_polling_interval_depends_on_response_size() -> None:
+    small, large = Simulation(Kind.SERVICE), Simulation(Kind.SERVICE)
     for one in (small, large):
-        one.know(Kind.SERVICE, Service(id="s"))
+        one.load(Kind.SERVICE, Service(id="s"))
     large.sizes[Kind.SERVICE] = 3_000_000
     assert len(of(Kind.SERVICE, small.run(10))) == 11
     assert len(of(Kind.SERVICE, large.run(100))) == 2
     assert COUNTS.interval(3_000_000) == 75.0
 
 
-def test_dirty_ids_are_gathered_into_one_request() -> None:
-    round = Round(Kind.CONTAINER)
-    round.run(10)
-    round.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(50)], round.snapshot, 10.0)
-    round.run(0.05)
-    round.agenda.mark([Dirty(Kind.CONTAINER, "id", "late")], round.snapshot, 10.05)
-    asked = of(Kind.CONTAINER, round.run(5))
-    assert [(at, len(scope.ids)) for at, scope in asked if scope] == [(10.15, 51)]
+def test_dirty_ids_are_batched_into_one_request() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.run(10)
+    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(50)], sim.snapshot, 10.0)
+    sim.run(0.05)
+    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", "late")], sim.snapshot, 10.05)
+    sent = of(Kind.CONTAINER, sim.run(5))
+    assert [(at, len(scope.ids)) for at, scope in sent if scope] == [(10.15, 51)]
 
 
-def test_what_is_told_again_just_before_a_question_is_asked_for_once_more() -> None:
-    # GIVEN a container and a network that were told of, and are due
-    round = Round(Kind.CONTAINER)
-    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), networks=frozenset({"n"})))
-    round.know(Kind.NETWORK, Network(id="n", name="n"))
-    round.run(10)
-    told = [Dirty(Kind.CONTAINER, "id", "c"), Dirty(Kind.NETWORK, "endpoints", "n")]
-    round.agenda.mark(told, round.snapshot, 10.0)
-    round.run(0.14)
-    # WHEN events tell of them once more, a moment before they are asked for: the answer may not have that yet
-    round.agenda.mark(told, round.snapshot, 10.14)
-    asked = round.run(5)
-    # THEN they are asked for twice, and no more
-    assert [at for at, scope in of(Kind.CONTAINER, asked) if scope] == [10.15, 11.15]
-    assert [at for at, ask in asked if ask.network == "n"] == [10.15, 11.15]
+def test_change_just_before_a_query_repeats_the_query() -> None:
+    # GIVEN a dirty container and network that are almost due
+    sim = Simulation(Kind.CONTAINER)
+    sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), networks=frozenset({"n"})))
+    sim.load(Kind.NETWORK, Network(id="n", name="n"))
+    sim.run(10)
+    changes = [Dirty(Kind.CONTAINER, "id", "c"), Dirty(Kind.NETWORK, "endpoints", "n")]
+    sim.agenda.mark(changes, sim.snapshot, 10.0)
+    sim.run(0.14)
+    # WHEN they change again just before the query, whose response may miss that change
+    sim.agenda.mark(changes, sim.snapshot, 10.14)
+    sent = sim.run(5)
+    # THEN they are queried exactly twice
+    assert [at for at, scope in of(Kind.CONTAINER, sent) if scope] == [10.15, 11.15]
+    assert [at for at, query in sent if query.network == "n"] == [10.15, 11.15]
 
 
-def test_what_is_told_again_just_before_a_whole_listing_is_listed_once_more() -> None:
-    # GIVEN networks whose whole list an event calls for, due at 10.15
-    round = Round(Kind.NETWORK)
-    round.run(10)
-    told = [Dirty(Kind.NETWORK, "whole")]
-    round.agenda.mark(told, round.snapshot, 10.0)
-    round.run(0.14)
-    # WHEN another one comes a moment before it is asked for: the answer may not have that yet
-    round.agenda.mark(told, round.snapshot, 10.14)
-    asked = round.run(5)
-    # THEN it is listed twice, and no more
-    assert of(Kind.NETWORK, asked) == [(10.15, None), (11.15, None)]
+def test_change_just_before_a_full_listing_repeats_the_listing() -> None:
+    # GIVEN an event that schedules a full network listing for 10.15
+    sim = Simulation(Kind.NETWORK)
+    sim.run(10)
+    changes = [Dirty(Kind.NETWORK, "whole")]
+    sim.agenda.mark(changes, sim.snapshot, 10.0)
+    sim.run(0.14)
+    # WHEN another arrives just before the query, whose response may miss that change
+    sim.agenda.mark(changes, sim.snapshot, 10.14)
+    sent = sim.run(5)
+    # THEN networks are listed exactly twice
+    assert of(Kind.NETWORK, sent) == [(10.15, None), (11.15, None)]
 
 
-def test_what_was_told_in_time_is_listed_once() -> None:
-    # GIVEN two events that call for a whole list, both of well before it is due
-    round = Round(Kind.NETWORK)
-    round.run(10)
-    for moment in (10.0, 10.05):
-        round.agenda.mark([Dirty(Kind.NETWORK, "whole")], round.snapshot, moment)
-    # THEN one list answers both
-    assert of(Kind.NETWORK, round.run(5)) == [(10.15, None)]
+def test_earlier_changes_share_one_listing() -> None:
+    # GIVEN two events that require a full listing, both well before it is due
+    sim = Simulation(Kind.NETWORK)
+    sim.run(10)
+    for event_time in (10.0, 10.05):
+        sim.agenda.mark([Dirty(Kind.NETWORK, "whole")], sim.snapshot, event_time)
+    # THEN one listing covers both
+    assert of(Kind.NETWORK, sim.run(5)) == [(10.15, None)]
 
 
-def test_a_kind_is_asked_for_once_a_second_at_most() -> None:
-    round = Round(Kind.CONTAINER)
-    round.run(10)
+def test_kind_is_queried_at_most_once_per_second() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.run(10)
     for i in range(100):
-        round.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}")], round.snapshot, round.now)
-        round.run(0.03)
-    times = [at for at, _ in of(Kind.CONTAINER, round.run(3))]
+        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}")], sim.snapshot, sim.now)
+        sim.run(0.03)
+    times = [at for at, _ in of(Kind.CONTAINER, sim.run(3))]
     assert all(b - a >= 0.99 for a, b in pairwise(times))
 
 
-def test_what_is_not_on_screen_waits_until_it_is() -> None:
-    round = Round(Kind.CONTAINER)
-    round.run(1)
-    round.agenda.watch(Interest())
-    round.agenda.mark([Dirty(Kind.CONTAINER, "id", "c1")], round.snapshot, 1.0)
-    assert of(Kind.CONTAINER, round.run(10)) == []
-    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER})))
-    assert of(Kind.CONTAINER, round.run(1)) == [(11.0, Scope(ids=frozenset({"c1"})))]
+def test_unwatched_kind_is_not_queried_until_watched() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.run(1)
+    sim.agenda.watch(Interest())
+    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", "c1")], sim.snapshot, 1.0)
+    assert of(Kind.CONTAINER, sim.run(10)) == []
+    sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER})))
+    assert of(Kind.CONTAINER, sim.run(1)) == [(11.0, Scope(ids=frozenset({"c1"})))]
 
 
-def test_very_many_dirty_ids_make_a_whole_listing() -> None:
-    round = Round(Kind.CONTAINER)
-    round.run(5)
-    round.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(1000)], round.snapshot, 5.0)
-    assert of(Kind.CONTAINER, round.run(2)) == [(5.15, None)]
+def test_too_many_dirty_ids_cause_a_full_listing() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.run(5)
+    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(1000)], sim.snapshot, 5.0)
+    assert of(Kind.CONTAINER, sim.run(2)) == [(5.15, None)]
 
 
-def test_containers_that_went_are_not_asked_for() -> None:
-    round = Round(Kind.CONTAINER)
-    round.know(Kind.CONTAINER, Container(id="c1", node_id=N))
-    round.run(5)
-    round.snapshot = fold(round.snapshot, [Listing(Kind.CONTAINER, (), 3.0, N, Scope(ids=frozenset({"c1"})))]).snapshot
-    assert "c1" not in round.snapshot.containers
+def test_removed_container_is_dropped_by_a_partial_listing() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.load(Kind.CONTAINER, Container(id="c1", node_id=N))
+    sim.run(5)
+    sim.snapshot = fold(sim.snapshot, [Listing(Kind.CONTAINER, (), 3.0, N, Scope(ids=frozenset({"c1"})))]).snapshot
+    assert "c1" not in sim.snapshot.containers
 
 
-def test_a_failure_is_asked_again_later_and_later() -> None:
+def test_failed_queries_back_off_exponentially() -> None:
     agenda = Agenda()
     agenda.watch(Interest(kinds=frozenset({Kind.IMAGE})))
     now, times = 0.0, list[float]()
     while len(times) < 5:
-        soonest, asks = agenda.next(now, EMPTY)
-        for ask in asks:
-            agenda.on_sent(ask, now)
-            if ask.kind is Kind.IMAGE:
+        soonest, queries = agenda.next(now, EMPTY)
+        for query in queries:
+            agenda.on_sent(query, now)
+            if query.kind is Kind.IMAGE:
                 times.append(now)
-                agenda.on_failure(ask, now)
+                agenda.on_failure(query, now)
             else:
-                agenda.on_response(ask, now, 1, 1)
-        if not asks and soonest is not None:
+                agenda.on_response(query, now, 1, 1)
+        if not queries and soonest is not None:
             now = soonest
     gaps = [b - a for a, b in pairwise(times)]
     assert gaps == [2.0, 4.0, 8.0, 16.0]
 
 
-def test_short_services_are_followed_with_less_and_less_patience() -> None:
-    round = Round(Kind.SERVICE)
-    round.know(
+def test_polling_of_degraded_services_slows_down() -> None:
+    sim = Simulation(Kind.SERVICE)
+    sim.load(
         Kind.SERVICE,
         Service(id="s", replicas=2, running=1, has_counts=True),
         Service(id="ok", replicas=1, running=1, has_counts=True),
     )
-    round.sizes[Kind.TASK] = 10_000
-    asked = of(Kind.TASK, round.run(60))
-    assert asked[0] == (0.0, Scope(services=frozenset({"s"})))
-    assert 10 <= len(asked) <= 21
+    sim.sizes[Kind.TASK] = 10_000
+    sent = of(Kind.TASK, sim.run(60))
+    assert sent[0] == (0.0, Scope(services=frozenset({"s"})))
+    assert 10 <= len(sent) <= 21
 
 
-def test_tasks_of_services_on_screen_are_read_every_second_where_small() -> None:
-    round = Round(Kind.SERVICE, services=["s"])
-    round.know(Kind.SERVICE, Service(id="s", replicas=1, running=1, has_counts=True))
-    asked = of(Kind.TASK, round.run(10))
-    assert len(asked) == 11
-    # AND then the counts of all need not be
-    assert len(of(Kind.SERVICE, round.run(10))) <= 1
+def test_tasks_of_small_visible_services_are_polled_every_second() -> None:
+    sim = Simulation(Kind.SERVICE, services=["s"])
+    sim.load(Kind.SERVICE, Service(id="s", replicas=1, running=1, has_counts=True))
+    sent = of(Kind.TASK, sim.run(10))
+    assert len(sent) == 11
+    # AND the service counts then need no separate polling
+    assert len(of(Kind.SERVICE, sim.run(10))) <= 1
 
 
 def test_a_rollout_is_followed_for_a_while() -> None:
-    round = Round()
-    round.know(Kind.SERVICE, Service(id="s", replicas=1, running=1, has_counts=True))
-    round.run(5)
-    round.agenda.mark([Dirty(Kind.TASK, "service", "s")], round.snapshot, 5.0)
-    asked = of(Kind.TASK, round.run(60))
-    assert asked[0][0] == 5.15
-    assert 10 <= len(asked) <= 17
+    sim = Simulation()
+    sim.load(Kind.SERVICE, Service(id="s", replicas=1, running=1, has_counts=True))
+    sim.run(5)
+    sim.agenda.mark([Dirty(Kind.TASK, "service", "s")], sim.snapshot, 5.0)
+    sent = of(Kind.TASK, sim.run(60))
+    assert sent[0][0] == 5.15
+    assert 10 <= len(sent) <= 17
 
 
-def test_the_whole_task_list_comes_rarely_where_it_is_large() -> None:
-    round = Round(Kind.TASK)
-    round.sizes[Kind.TASK] = 30_000_000
-    assert of(Kind.TASK, round.run(250)) == [(0.0, None)]
+def test_large_task_list_is_polled_rarely() -> None:
+    sim = Simulation(Kind.TASK)
+    sim.sizes[Kind.TASK] = 30_000_000
+    assert of(Kind.TASK, sim.run(250)) == [(0.0, None)]
     assert TASKS.interval(100_000) == 2.0
 
 
-def test_a_worker_is_asked_for_its_own_only() -> None:
-    asked = Round(*Kind, manager=False).run(20)
-    assert {ask.kind for _, ask in asked} == {Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME, Kind.IMAGE, Kind.ENGINE}
+def test_worker_is_queried_only_for_local_kinds() -> None:
+    sent = Simulation(*Kind, manager=False).run(20)
+    assert {query.kind for _, query in sent} == {Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME, Kind.IMAGE, Kind.ENGINE}
 
 
-def test_without_a_leader_one_question_at_a_time_finds_out() -> None:
-    round = Round(Kind.SERVICE, Kind.NODE, Kind.TASK, Kind.CONTAINER)
-    round.agenda.swarm_unavailable = True
-    swarm = [ask.kind for _, ask in round.run(30) if ask.kind not in (Kind.CONTAINER, Kind.ENGINE)]
+def test_without_a_leader_only_the_swarm_is_probed() -> None:
+    sim = Simulation(Kind.SERVICE, Kind.NODE, Kind.TASK, Kind.CONTAINER)
+    sim.agenda.swarm_unavailable = True
+    swarm = [query.kind for _, query in sim.run(30) if query.kind not in (Kind.CONTAINER, Kind.ENGINE)]
     assert set(swarm) == {Kind.SWARM}
     assert len(swarm) <= 7
-    round.agenda.swarm_unavailable = False
-    round.agenda.recovered(round.now)
-    assert {ask.kind for _, ask in round.run(1)} >= {Kind.SERVICE, Kind.NODE, Kind.TASK}
+    sim.agenda.swarm_unavailable = False
+    sim.agenda.recovered(sim.now)
+    assert {query.kind for _, query in sim.run(1)} >= {Kind.SERVICE, Kind.NODE, Kind.TASK}
 
 
-def test_endpoints_are_asked_for_one_network_at_a_time() -> None:
-    round = Round()
-    round.know(Kind.NETWORK, *(Network(id=f"n{i}", node_id=N) for i in range(3)))
-    round.agenda.watch(Interest(networks=frozenset({"n0", "n1", "n2"})))
-    asked = [(at, ask.network) for at, ask in round.run(5) if ask.network]
-    assert [at for at, _ in asked] == [0.0, 1.0, 2.0]
-    assert {name for _, name in asked} == {"n0", "n1", "n2"}
-    round.agenda.mark([Dirty(Kind.NETWORK, "endpoints", "n1")], round.snapshot, 5.0)
-    assert [(at, ask.network) for at, ask in round.run(3) if ask.network] == [(5.15, "n1")]
+def test_endpoints_are_queried_one_network_at_a_time() -> None:
+    sim = Simulation()
+    sim.load(Kind.NETWORK, *(Network(id=f"n{i}", node_id=N) for i in range(3)))
+    sim.agenda.watch(Interest(networks=frozenset({"n0", "n1", "n2"})))
+    sent = [(at, query.network) for at, query in sim.run(5) if query.network]
+    assert [at for at, _ in sent] == [0.0, 1.0, 2.0]
+    assert {name for _, name in sent} == {"n0", "n1", "n2"}
+    sim.agenda.mark([Dirty(Kind.NETWORK, "endpoints", "n1")], sim.snapshot, 5.0)
+    assert [(at, query.network) for at, query in sim.run(3) if query.network] == [(5.15, "n1")]
 
 
-def test_after_a_loss_all_that_was_listed_is_wanted() -> None:
-    round = Round(Kind.CONTAINER, Kind.NODE)
-    round.run(5)
-    round.agenda.on_disconnected()
-    assert {ask.kind for _, ask in round.run(0.5)} >= {Kind.CONTAINER, Kind.NODE}
+def test_disconnect_relists_all_watched_kinds() -> None:
+    sim = Simulation(Kind.CONTAINER, Kind.NODE)
+    sim.run(5)
+    sim.agenda.on_disconnected()
+    assert {query.kind for _, query in sim.run(0.5)} >= {Kind.CONTAINER, Kind.NODE}
 
 
-def test_filters_are_in_the_engines_words() -> None:
+def test_scopes_become_engine_filters() -> None:
     assert EngineQuery(Kind.CONTAINER).filters is None
     assert EngineQuery(Kind.CONTAINER, Scope(ids=frozenset({"b", "a"}))).filters == {"id": ["a", "b"]}
     assert EngineQuery(Kind.TASK, Scope(services=frozenset({"s"}))).filters == {"service": ["s"]}
     assert EngineQuery(Kind.VOLUME, Scope(ids=frozenset({Volume(name="v", node_id=N).id}))).filters == {"name": ["v"]}
 
 
-def test_every_kind_with_a_listing_has_a_pace() -> None:
+def test_every_listed_kind_has_a_poll_rate() -> None:
     listed = {Kind.NODE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET}
     assert listed <= REPAIR.keys()
 
 
-def test_over_a_slow_way_one_question_is_open_at_a_time() -> None:
-    agenda = Round(Kind.CONTAINER, Kind.NETWORK).agenda
+def test_slow_link_allows_one_query_at_a_time() -> None:
+    agenda = Simulation(Kind.CONTAINER, Kind.NETWORK).agenda
     agenda.slow_until = 50.0
     _, (first,) = agenda.next(0.0, EMPTY)
     agenda.on_sent(first, 0.0)
     assert agenda.next(1.0, EMPTY) == (None, [])
-    # WHEN it is answered after a while THEN the next is another one
+    # WHEN the response is slow THEN the next query is for another kind
     agenda.on_response(first, 0.0, 100, 1, took=10.0)
     _, (second,) = agenda.next(10.0, EMPTY)
     assert second.kind is not first.kind
-    # and what took long has to wait, whatever calls for it
+    # AND the slow query is delayed even after a refresh
     agenda.on_response(second, 10.0, 100, 1)
     agenda.refresh(11.0)
     assert first not in agenda.next(29.0, EMPTY)[1]
 
 
-def test_in_a_flood_what_is_new_or_on_screen_comes_first_and_the_rest_after_it() -> None:
-    round = Round()
-    round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c499"})))
-    round.sizes[Kind.CONTAINER] = 13_000_000
-    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(500)))
-    round.run(5)
-    asked: list[frozenset[str]] = []
+def test_flood_prioritizes_new_and_visible_containers() -> None:
+    sim = Simulation()
+    sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c499"})))
+    sim.sizes[Kind.CONTAINER] = 13_000_000
+    sim.load(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(500)))
+    sim.run(5)
+    sent: list[frozenset[str]] = []
     for turn in range(5):
         ids = [*(f"c{100 * turn + n}" for n in range(100)), f"new{turn}"]
-        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
-        asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
-    assert [len(ids) for ids in asked] == [101, *[MAX_IDS_IN_FLOOD + 1] * 3, MAX_IDS_IN_FLOOD + 2]
-    assert {"new4", "c499"} <= asked[-1]
-    asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
-    assert len(frozenset().union(*asked)) == 505
+        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
+        sent += [scope.ids for _, scope in of(Kind.CONTAINER, sim.run(2)) if scope]
+    assert [len(ids) for ids in sent] == [101, *[MAX_IDS_IN_FLOOD + 1] * 3, MAX_IDS_IN_FLOOD + 2]
+    assert {"new4", "c499"} <= sent[-1]
+    sent += [scope.ids for _, scope in of(Kind.CONTAINER, sim.run(2)) if scope]
+    assert len(frozenset().union(*sent)) == 505
 
 
-def test_in_a_flood_a_container_that_is_scrolled_to_is_asked_for_next() -> None:
-    round = Round(Kind.CONTAINER)
-    round.sizes[Kind.CONTAINER] = 13_000_000
-    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(400)))
-    round.run(5)
-    asked = []
+def test_flood_queries_a_container_once_it_is_visible() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.sizes[Kind.CONTAINER] = 13_000_000
+    sim.load(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(400)))
+    sim.run(5)
+    sent = []
     for turn in range(4):
         if turn == 3:
-            round.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c190"})))
+            sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c190"})))
         ids = [f"c{100 * turn + n}" for n in range(100)]
-        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
-        asked += [scope.ids for _, scope in of(Kind.CONTAINER, round.run(2)) if scope]
-    assert ["c190" in ids for ids in asked] == [False, False, False, True]
+        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
+        sent += [scope.ids for _, scope in of(Kind.CONTAINER, sim.run(2)) if scope]
+    assert ["c190" in ids for ids in sent] == [False, False, False, True]
 
 
-def test_in_a_flood_of_service_updates_tasks_are_read_only_of_who_is_short_or_on_screen() -> None:
-    round = Round(services=["s500"])
-    round.sizes[Kind.SERVICE] = 3_000_000
+def test_service_flood_polls_tasks_of_degraded_or_visible_services() -> None:
+    sim = Simulation(services=["s500"])
+    sim.sizes[Kind.SERVICE] = 3_000_000
     services = [Service(id=f"s{n}", replicas=1, running=int(n != 600), has_counts=True) for n in range(1000)]
-    round.know(Kind.SERVICE, *services)
-    round.run(5)
+    sim.load(Kind.SERVICE, *services)
+    sim.run(5)
 
-    def read(asked: list[tuple[float, EngineQuery]]) -> set[str]:
-        return {id for _, scope in of(Kind.TASK, asked) if scope for id in scope.services}
+    def read(sent: list[tuple[float, EngineQuery]]) -> set[str]:
+        return {id for _, scope in of(Kind.TASK, sent) if scope for id in scope.services}
 
     turns = []
     for turn in range(10):
         ids = [f"s{100 * turn + n}" for n in range(100)]
         dirty = [one for id in ids for one in (Dirty(Kind.SERVICE, "id", id), Dirty(Kind.TASK, "service", id))]
-        round.agenda.mark(dirty, round.snapshot, round.now)
-        turns.append(round.run(1))
+        sim.agenda.mark(dirty, sim.snapshot, sim.now)
+        turns.append(sim.run(1))
     assert read([one for turn in turns[3:] for one in turn]) == {"s500", "s600"}
-    assert len(read([*turns[0], *turns[1], *turns[2], *round.run(600)])) == 1000
+    assert len(read([*turns[0], *turns[1], *turns[2], *sim.run(600)])) == 1000
 
 
-def test_a_greater_flood_is_asked_for_half_as_often() -> None:
-    round = Round(Kind.CONTAINER)
-    round.sizes[Kind.CONTAINER] = 13_000_000
-    round.know(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(3000)))
-    round.run(5)
+def test_larger_flood_halves_the_query_rate() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.sizes[Kind.CONTAINER] = 13_000_000
+    sim.load(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(3000)))
+    sim.run(5)
     times = []
     for turn in range(10):
         ids = [f"c{300 * turn + n}" for n in range(300)]
-        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], round.snapshot, round.now)
-        times += [at for at, _ in of(Kind.CONTAINER, round.run(1))]
+        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
+        times += [at for at, _ in of(Kind.CONTAINER, sim.run(1))]
     assert [later - earlier for earlier, later in pairwise(times)] == pytest.approx([4.0, 4.0])
 
 
-def test_after_a_flood_of_removed_containers_the_others_are_still_asked_for() -> None:
-    round = Round(Kind.CONTAINER)
-    round.sizes[Kind.CONTAINER] = 13_000_000
-    round.know(Kind.CONTAINER, Container(id="stays", node_id=N))
-    round.run(5)
-    round.agenda.mark([Dirty(Kind.CONTAINER, "id", f"new{n}") for n in range(200)], round.snapshot, round.now)
-    round.run(1)
+def test_flood_of_removals_does_not_starve_other_containers() -> None:
+    sim = Simulation(Kind.CONTAINER)
+    sim.sizes[Kind.CONTAINER] = 13_000_000
+    sim.load(Kind.CONTAINER, Container(id="stays", node_id=N))
+    sim.run(5)
+    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"new{n}") for n in range(200)], sim.snapshot, sim.now)
+    sim.run(1)
     gone = [f"gone{n}" for n in range(200)]
-    round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in (*gone, "stays")], round.snapshot, round.now)
-    removed = replace(round.snapshot, as_of={Key(Kind.CONTAINER, id): 1.0 for id in gone})
-    asks = round.agenda.next(round.now + 5, removed)[1]
-    assert [ask.scope.ids for ask in asks if ask.kind is Kind.CONTAINER] == [{"stays"}]
+    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in (*gone, "stays")], sim.snapshot, sim.now)
+    removed = replace(sim.snapshot, as_of={Key(Kind.CONTAINER, id): 1.0 for id in gone})
+    queries = sim.agenda.next(sim.now + 5, removed)[1]
+    assert [query.scope.ids for query in queries if query.kind is Kind.CONTAINER] == [{"stays"}]
 
 
-def test_thousands_that_are_removed_while_they_wait_are_dropped_at_once() -> None:
-    round, ids = Round(Kind.CONTAINER), [f"c{n}" for n in range(20_000)]
-    round.sizes[Kind.CONTAINER] = 10**9
-    round.know(Kind.CONTAINER, *(Container(id=id, node_id=N) for id in ids))
-    round.run(5)
+def test_removed_containers_are_dropped_from_the_queue() -> None:
+    sim, ids = Simulation(Kind.CONTAINER), [f"c{n}" for n in range(20_000)]
+    sim.sizes[Kind.CONTAINER] = 10**9
+    sim.load(Kind.CONTAINER, *(Container(id=id, node_id=N) for id in ids))
+    sim.run(5)
     for part in (ids[:200], ids[200:], ids[:200]):
-        round.run(4)
-        round.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in part], round.snapshot, round.now)
-    round.snapshot = replace(round.snapshot, containers={}, as_of={Key(Kind.CONTAINER, id): 1.0 for id in ids})
-    assert of(Kind.CONTAINER, round.run(20)) == []
-    assert not round.agenda._kinds[Kind.CONTAINER].dirty
+        sim.run(4)
+        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in part], sim.snapshot, sim.now)
+    sim.snapshot = replace(sim.snapshot, containers={}, as_of={Key(Kind.CONTAINER, id): 1.0 for id in ids})
+    assert of(Kind.CONTAINER, sim.run(20)) == []
+    assert not sim.agenda._kinds[Kind.CONTAINER].dirty
 
 
-def test_reports_that_nobody_asks_for_do_not_pile_up() -> None:
-    round = Round(Kind.VOLUME)
-    round.run(2)
-    round.agenda.watch(Interest())
+def test_dirty_marks_of_unwatched_kinds_do_not_accumulate() -> None:
+    sim = Simulation(Kind.VOLUME)
+    sim.run(2)
+    sim.agenda.watch(Interest())
     for n in range(MAX_IDS + 1):
-        round.agenda.mark([Dirty(Kind.VOLUME, "id", f"{n}"), Dirty(Kind.NETWORK, "endpoints", f"{n}")], EMPTY, 2.0)
-    assert not round.agenda._kinds[Kind.VOLUME].dirty
-    assert not round.agenda._endpoints.dirty
-    round.agenda.watch(Interest(kinds=frozenset({Kind.VOLUME})))
-    assert of(Kind.VOLUME, round.run(1)) == [(2.15, None)]
+        sim.agenda.mark([Dirty(Kind.VOLUME, "id", f"{n}"), Dirty(Kind.NETWORK, "endpoints", f"{n}")], EMPTY, 2.0)
+    assert not sim.agenda._kinds[Kind.VOLUME].dirty
+    assert not sim.agenda._endpoints.dirty
+    sim.agenda.watch(Interest(kinds=frozenset({Kind.VOLUME})))
+    assert of(Kind.VOLUME, sim.run(1)) == [(2.15, None)]
     other = Agenda(primary=False)
     other.mark([Dirty(Kind.TASK, "service", "s")], EMPTY, 0.0)
     assert not other.tasks._dirty

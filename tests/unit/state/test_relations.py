@@ -1,4 +1,4 @@
-"""Relations: who belongs to what, and that the indices follow any snapshot."""
+"""Relations between objects, and their indexes across snapshots."""
 
 from __future__ import annotations
 
@@ -47,10 +47,10 @@ TASK = "com.docker.swarm.task.id"
 SERVICE = "com.docker.swarm.service.id"
 
 
-def snapshot(*things: Any) -> Snapshot:
+def snapshot(*objects: Any) -> Snapshot:
     kinds: dict[Kind, list[Any]] = {}
-    for thing in things:
-        kinds.setdefault(thing.key.kind, []).append(thing)
+    for value in objects:
+        kinds.setdefault(value.key.kind, []).append(value)
     return fold(EMPTY, [Listing(kind, items, 5.0, N) for kind, items in kinds.items()]).snapshot
 
 
@@ -120,7 +120,7 @@ def test_networks_by_id_and_by_name() -> None:
     assert [n.id for n in r.networks_of(by_name)] == ["x1"]
 
 
-def test_who_reaches_whom_leaves_ingress_out() -> None:
+def test_reachable_services_exclude_ingress() -> None:
     r = relations(
         snapshot(
             service("web", "front", "ingress"),
@@ -137,12 +137,12 @@ def test_who_reaches_whom_leaves_ingress_out() -> None:
     assert [x.service.id for x in r.reaches(r.snapshot.services["api"])] == ["db", "web"]
 
 
-def test_addresses_count_virtual_ones_tasks_and_balancers() -> None:
-    # GIVEN the network of design screen 05: two services, four tasks on three nodes
-    things = [service("webapp1", "net"), service("mysql", "net"), overlay("net")]
-    things += [task(f"t{i}", "webapp1", i, n, "net") for i, n in ((1, "m1"), (2, "w1"), (3, "w2"))]
-    things += [task("t4", "mysql", 1, "w1", "net"), task("old", "mysql", 1, "w2", "net", state="failed")]
-    r = relations(snapshot(*things))
+def test_address_usage_counts_vips_tasks_and_load_balancers() -> None:
+    # GIVEN a network with two services and four tasks on three nodes
+    objects = [service("webapp1", "net"), service("mysql", "net"), overlay("net")]
+    objects += [task(f"t{i}", "webapp1", i, n, "net") for i, n in ((1, "m1"), (2, "w1"), (3, "w2"))]
+    objects += [task("t4", "mysql", 1, "w1", "net"), task("old", "mysql", 1, "w2", "net", state="failed")]
+    r = relations(snapshot(*objects))
     use = r.addresses(r.snapshot.networks["net"])
     assert (use.virtual, use.tasks, use.balancers, use.used, use.size) == (2, 4, 3, 9, 253)
     assert use.free == 244
@@ -189,7 +189,7 @@ def port(published: int, mode: str = "ingress", target: int = 80) -> PublishedPo
     return PublishedPort(target=target, published=published, mode=mode)
 
 
-def test_ports_say_where_they_answer() -> None:
+def test_published_ports_list_their_nodes() -> None:
     s = snapshot(
         service("web", ports=(port(8001),)),
         service("exp", ports=(port(9100, "host"),)),
@@ -212,7 +212,7 @@ def test_ports_say_where_they_answer() -> None:
     assert all(not p.conflict for p in relations(s).ports)
 
 
-def test_port_conflicts_name_the_other() -> None:
+def test_port_conflicts_name_the_other_owner() -> None:
     s = snapshot(
         Node(id="n1", hostname="worker-1"),
         service("a", ports=(port(80, "host"),)),
@@ -221,13 +221,13 @@ def test_port_conflicts_name_the_other() -> None:
         service("c", ports=(port(443),)),
         Container(id="x", name="rogue", node_id="n1", ports=(PortBinding(container_port=1, host_port=443),)),
     )
-    said = {p.name: p.conflict for p in relations(s).ports}
-    assert said["b"] == "a takes it on worker-1"
-    assert said["rogue"] == "c publishes it on every node"
-    assert said["c"] == "rogue takes it on worker-1"
+    conflicts = {p.name: p.conflict for p in relations(s).ports}
+    assert conflicts["b"] == "a uses it on worker-1"
+    assert conflicts["rogue"] == "c publishes it on every node"
+    assert conflicts["c"] == "rogue uses it on worker-1"
 
 
-def test_users_of_everything() -> None:
+def test_users_of_configs_secrets_volumes_images_and_networks() -> None:
     web = service(
         "web",
         "net",
@@ -236,7 +236,7 @@ def test_users_of_everything() -> None:
         image="shop/web:1@sha256:abc",
         mounts=(MountSpec(type="volume", source="data", target="/d"),),
     )
-    box = Container(
+    container = Container(
         id="c",
         name="box",
         node_id=N,
@@ -248,7 +248,7 @@ def test_users_of_everything() -> None:
     r = relations(
         snapshot(
             web,
-            box,
+            container,
             overlay("net"),
             Config(id="cf"),
             Secret(id="sc"),
@@ -281,7 +281,7 @@ def test_the_same_snapshot_has_the_same_relations() -> None:
     assert relations(s) is relations(s)
 
 
-def test_answers_stay_the_same_objects_while_their_members_do() -> None:
+def test_unchanged_groups_keep_their_identity() -> None:
     s = snapshot(*(task(f"t{i}", f"s{i % 2}", i, N) for i in range(10)))
     first = relations(s).tasks_of("s0")
     changed = {**s.tasks, "t1": replace(s.tasks["t1"], state="failed")}

@@ -1,4 +1,4 @@
-"""Rollouts as they stand: phases, steps of replicas, failures that count, and what ran when."""
+"""Rollout status: phases, replica steps, failure counts and the timeline."""
 
 from __future__ import annotations
 
@@ -27,48 +27,48 @@ from tests.unit.state.rollout_world import (
 )
 
 
-def stand(snapshot: Snapshot, now: float = NOW, rolled_at: float | None = None) -> Rollout:
+def rollout_of(snapshot: Snapshot, now: float = NOW, rolled_at: float | None = None) -> Rollout:
     return rollout(snapshot.services["s-api"], snapshot, now, rolled_at)
 
 
 def steps(run: Rollout) -> list[ReplicaStep]:
-    return [lane.step for lane in run.replicas]
+    return [replica.step for replica in run.replicas]
 
 
-def test_a_rollout_midway_tells_each_replica() -> None:
-    # GIVEN one replica replaced, one tried again, two of before
-    run = stand(midway())
-    # THEN each has its step, the first task of a replica that failed counts, and the ratio is told
+def test_rollout_in_progress_reports_each_replica() -> None:
+    # GIVEN one replica replaced, one retrying and two not yet updated
+    run = rollout_of(midway())
+    # THEN each has its step, and the failure is counted against the allowed ratio
     assert (run.phase, run.done, run.desired) == (Phase.UPDATING, 1, 4)
     assert steps(run) == [ReplicaStep.DONE, ReplicaStep.RETRYING, ReplicaStep.WAITING, ReplicaStep.WAITING]
     assert (run.failures, run.allowed, run.action) == (1, 1, "rollback")
     assert [t.error for t in run.replicas[1].failed_attempts] == [REJECTED]
     assert run.replicas[1].attempts == 2
     assert run.convergence.failures == (REJECTED,)
-    # AND the pace so far says how long the rest takes
+    # AND the ETA is extrapolated from the progress so far
     assert run.eta(NOW) == pytest.approx(43.0 * 3)
 
 
-def test_what_the_restart_policy_tries_again_counts_once() -> None:
+def test_restarts_of_one_replica_count_as_one_failure() -> None:
     # GIVEN a replica that failed three times
     tries = [new(2, "rejected", number) for number in range(3)]
-    run = stand(world(old(1), gone(2), *tries, new(2, "ready", 3), old(3), old(4)))
+    run = rollout_of(world(old(1), gone(2), *tries, new(2, "ready", 3), old(3), old(4)))
     # THEN that is one failure for the updater, and all of them are shown
     assert run.failures == 1
     assert len(run.replicas[1].failed_attempts) == 3
 
 
-def test_the_last_ones_are_next() -> None:
+def test_last_remaining_replica_is_next() -> None:
     # GIVEN one replica left THEN it is known which is next; of several it is not
-    run = stand(world(*[t for n in (1, 2, 3) for t in (gone(n), new(n))], old(4)))
+    run = rollout_of(world(*[t for n in (1, 2, 3) for t in (gone(n), new(n))], old(4)))
     assert steps(run)[-1] is ReplicaStep.NEXT
 
 
-def test_a_young_task_is_watched() -> None:
-    # GIVEN a task that runs for less than the monitor time THEN it is watched, later done
+def test_new_task_is_monitored() -> None:
+    # GIVEN a task younger than the monitor period THEN it is monitored, and later done
     run = world(gone(1), new(1, since=NOW - 2.0), old(2), old(3), old(4))
-    assert steps(stand(run))[0] is ReplicaStep.MONITORING
-    assert steps(stand(run, NOW + 10.0))[0] is ReplicaStep.DONE
+    assert steps(rollout_of(run))[0] is ReplicaStep.MONITORING
+    assert steps(rollout_of(run, NOW + 10.0))[0] is ReplicaStep.DONE
 
 
 @pytest.mark.parametrize(
@@ -82,14 +82,14 @@ def test_a_young_task_is_watched() -> None:
     ids=["stopping", "starting", "pending", "failed"],
 )
 def test_steps_of_a_replica(current: Any, step: ReplicaStep) -> None:
-    # GIVEN a replica in some state THEN its step says so
-    assert steps(stand(world(current, old(2), old(3), old(4))))[0] is step
+    # GIVEN a replica in some state THEN its step matches
+    assert steps(rollout_of(world(current, old(2), old(3), old(4))))[0] is step
 
 
-def test_a_pause_keeps_the_rest() -> None:
+def test_paused_rollout_keeps_the_remaining_replicas() -> None:
     # GIVEN a rollout that stopped at its first failure
     policy = RolloutConfig(failure_action="pause")
-    run = stand(world(gone(1), new(1, "rejected"), old(2), old(3), old(4), state="paused", update_config=policy))
+    run = rollout_of(world(gone(1), new(1, "rejected"), old(2), old(3), old(4), state="paused", update_config=policy))
     assert run.phase is Phase.PAUSED
     assert steps(run) == [ReplicaStep.FAILED, ReplicaStep.KEPT, ReplicaStep.KEPT, ReplicaStep.KEPT]
     assert (run.failures, run.allowed, run.action) == (1, 0, "pause")
@@ -97,29 +97,31 @@ def test_a_pause_keeps_the_rest() -> None:
 
 
 def test_a_rollback_is_never_converged() -> None:
-    # GIVEN the engine's own rollback, complete
-    run = stand(rolled_back())
-    # THEN all runs what was before, and it is told for what it is, with the reason and the image that was tried
+    # GIVEN a completed automatic rollback
+    run = rollout_of(rolled_back())
+    # THEN it is reported as a rollback, with the reason and the image that failed
     assert (run.phase, run.done, run.desired) == (Phase.ROLLED_BACK, 4, 4)
     assert not run.sides.manual
     assert (run.sides.image, run.sides.other) == ("shop/api:1", "shop/api:2")
     assert "was rolled back" in run.convergence.message
     assert REJECTED in run.convergence.message
-    assert [len(lane.failed_attempts) for lane in run.replicas] == [1, 1, 0, 0]
-    # AND one that was asked for is one as well
-    asked = stand(world(*[old(n) for n in (1, 2, 3, 4)], state="rollback_completed", image="shop/api:1"))
-    assert asked.phase is Phase.ROLLED_BACK
+    assert [len(replica.failed_attempts) for replica in run.replicas] == [1, 1, 0, 0]
+    # AND a manual rollback has the same phase
+    manual = rollout_of(world(*[old(n) for n in (1, 2, 3, 4)], state="rollback_completed", image="shop/api:1"))
+    assert manual.phase is Phase.ROLLED_BACK
 
 
-def test_a_rollback_under_way_goes_back_replica_by_replica() -> None:
-    # GIVEN one replica back, one still on what is given up
+def test_rollback_in_progress_reports_each_replica() -> None:
+    # GIVEN one replica rolled back, and one still on the abandoned image
     back = task("back1", 1, created=NOW - 3, since=NOW - 1)
-    run = stand(world(gone(1), new(1, "rejected"), back, gone(2), new(2), old(3), old(4), state="rollback_started"))
-    # (an own rollback has no spec to go back to any more)
+    run = rollout_of(
+        world(gone(1), new(1, "rejected"), back, gone(2), new(2), old(3), old(4), state="rollback_started")
+    )
+    # (an automatic rollback clears the previous spec)
     own = replace_service(run.service, image="shop/api:1", previous_image="")
     snapshot = world(gone(1), new(1, "rejected"), back, gone(2), new(2), old(3), old(4), state="rollback_started")
     snapshot = replace(snapshot, services={"s-api": own})
-    run = stand(snapshot)
+    run = rollout_of(snapshot)
     assert run.phase is Phase.ROLLING_BACK
     assert steps(run) == [ReplicaStep.DONE, ReplicaStep.AWAITING_ROLLBACK, ReplicaStep.DONE, ReplicaStep.DONE]
     assert run.eta(NOW) is None
@@ -133,80 +135,80 @@ def replace_service(service: Service, **fields: Any) -> Service:
     return msgspec.structs.replace(service, **fields)
 
 
-def test_where_only_settings_differ_the_time_of_the_turn_tells() -> None:
+def test_rollback_time_separates_tasks_with_the_same_image() -> None:
     # GIVEN an update of settings that was rolled back: all tasks have one image
     same = {"image": "shop/api:1", "previous_image": ""}
     tried = task("tried", 1, state="failed", created=NOW - 30, since=NOW - 28, error="task: non-zero exit (1)")
     back = task("back", 1, created=NOW - 20, since=NOW - 18)
     snapshot = world(tried, back, old(2), old(3), old(4), state="rollback_started", **same)
-    # WHEN events told when it turned THEN what ran between start and turn is what was given up
-    run = stand(snapshot, rolled_at=NOW - 25)
+    # WHEN events give the rollback time THEN tasks created between the start and that time are the failed attempts
+    run = rollout_of(snapshot, rolled_at=NOW - 25)
     assert steps(run) == [ReplicaStep.DONE] * 4
     assert [t.id for t in run.replicas[0].failed_attempts] == ["tried"]
 
 
-def test_a_completed_rollout_is_judged_by_what_runs() -> None:
-    # GIVEN an update that went on over failures until it completed, with nothing running in one replica
+def test_completed_rollout_is_evaluated_by_running_tasks() -> None:
+    # GIVEN an update that continued past failures and completed, with one replica not running
     policy = RolloutConfig(failure_action="continue")
     tasks = [t for n in (1, 2, 3) for t in (gone(n), new(n))]
-    run = stand(world(*tasks, gone(4), new(4, "failed", error="exit"), state="completed", update_config=policy))
+    run = rollout_of(world(*tasks, gone(4), new(4, "failed", error="exit"), state="completed", update_config=policy))
     assert run.phase is Phase.STARTING
     assert steps(run)[3] is ReplicaStep.FAILED
     assert run.allowed is None
     # WHEN all run THEN it is done
-    assert stand(world(*tasks, gone(4), new(4), state="completed")).phase is Phase.DONE
+    assert rollout_of(world(*tasks, gone(4), new(4), state="completed")).phase is Phase.DONE
 
 
-def test_a_change_that_replaces_nothing_is_counted() -> None:
+def test_scaling_reports_progress() -> None:
     # GIVEN a service scaled from 3 to 4
-    run = stand(world(old(1), old(2), old(3), task("young", 4, state="preparing", created=NOW), state=""))
+    run = rollout_of(world(old(1), old(2), old(3), task("young", 4, state="preparing", created=NOW), state=""))
     assert (run.phase, run.done, run.desired) == (Phase.STARTING, 3, 4)
     assert steps(run)[3] is ReplicaStep.STARTING
 
 
-def test_what_fails_a_moment_after_each_start_is_not_done() -> None:
-    # GIVEN a service that runs whenever one looks, and has failed again and again
+def test_crash_looping_service_is_not_done() -> None:
+    # GIVEN a service that is running now but has failed repeatedly
     tries = [
         task(f"t{n}", 1, state="failed", created=NOW - 60 + 10 * n, since=NOW - 55 + 10 * n, error="exit 3")
         for n in range(4)
     ]
-    run = stand(world(*tries, task("now", 1, created=NOW - 4, since=NOW - 2), state="", replicas=1))
-    # THEN it has not become what was wanted
+    run = rollout_of(world(*tries, task("now", 1, created=NOW - 4, since=NOW - 2), state="", replicas=1))
+    # THEN it has not converged
     assert run.phase is Phase.FAILED
     assert "slot 1 has failed at least 4 times" in run.convergence.message
-    # AND once it has run for long enough it has
-    assert stand(world(task("now", 1, created=NOW - 4, since=NOW - 2), state="", replicas=1)).phase is Phase.DONE
+    # AND without the failures it has
+    assert rollout_of(world(task("now", 1, created=NOW - 4, since=NOW - 2), state="", replicas=1)).phase is Phase.DONE
 
 
-def test_nothing_is_made_up_before_tasks_are_read() -> None:
-    # GIVEN a service whose tasks nobody asked for
-    run = stand(unread(midway()))
+def test_no_replicas_are_reported_before_tasks_are_loaded() -> None:
+    # GIVEN a service whose tasks are not loaded
+    run = rollout_of(unread(midway()))
     assert (run.tasks_listed, run.replicas, run.phase) == (False, (), Phase.UPDATING)
 
 
-def test_pieces_of_time() -> None:
-    # GIVEN the replica that is tried again
-    run = stand(midway())
-    found = intervals(run.replicas[1], run, NOW)
-    # THEN it ran of before, failed, and starts
-    assert [(interval.kind, interval.failed) for interval in found] == [
+def test_timeline_intervals() -> None:
+    # GIVEN the replica that is retrying
+    run = rollout_of(midway())
+    timeline = intervals(run.replicas[1], run, NOW)
+    # THEN it has its old task, a failed start and another start
+    assert [(interval.kind, interval.failed) for interval in timeline] == [
         (IntervalKind.BEFORE, False),
         (IntervalKind.STARTING, True),
         (IntervalKind.STARTING, False),
     ]
     assert span(run, NOW) == (STARTED, NOW)
-    # AND of one that is done, starting comes before running
+    # AND an updated replica starts before it runs
     assert [interval.kind for interval in intervals(run.replicas[0], run, NOW)] == [
         IntervalKind.BEFORE,
         IntervalKind.STARTING,
         IntervalKind.NEW,
     ]
-    # AND what has ended does not grow
-    ended = stand(rolled_back())
+    # AND the span of a finished rollout does not grow
+    ended = rollout_of(rolled_back())
     assert span(ended, NOW + 500.0) == (STARTED, NOW - 3.0)
 
 
-def test_lately_is_an_hour_and_a_rollback_a_day() -> None:
+def test_updates_are_recent_for_an_hour_and_rollbacks_for_a_day() -> None:
     # GIVEN services in all states, long ago and just now
     def service(state: str, ago: float) -> Service:
         status = UpdateStatus(state=state, started=NOW - ago - 60, completed=NOW - ago) if state else None
@@ -221,7 +223,7 @@ def test_lately_is_an_hour_and_a_rollback_a_day() -> None:
     assert [s.name for s in recent(midway(), NOW)] == ["api"]
 
 
-def test_when_it_turned_is_told_by_events() -> None:
+def test_rollback_start_comes_from_events() -> None:
     # GIVEN events of two rollbacks and another service
     def event(time: float, id: str, state: str) -> Event:
         return Event(time=time, type="service", action="update", id=id, attributes={"updatestate.new": state})
@@ -236,8 +238,8 @@ def test_when_it_turned_is_told_by_events() -> None:
     assert rollback_start(events, "none") is None
 
 
-def test_the_policy_of_before_is_swarmkits() -> None:
+def test_default_update_policy_matches_swarmkit() -> None:
     # GIVEN a spec without a policy THEN one at a time, the first failure pauses
-    run = stand(world(old(1), old(2), old(3), old(4), update_config=None))
+    run = rollout_of(world(old(1), old(2), old(3), old(4), update_config=None))
     assert (run.config.parallelism, run.action, run.allowed) == (1, "pause", 0)
-    assert stand(midway()).config == POLICY
+    assert rollout_of(midway()).config == POLICY

@@ -1,4 +1,4 @@
-"""Polling of tasks: at once after an event, at a measured pace in a flood of them."""
+"""Task polling: immediate after an event, throttled during a flood."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ def snapshot(count: int, **fields: Any) -> Snapshot:
     return Snapshot(services=MappingProxyType(services))
 
 
-def test_what_an_event_told_is_asked_for_at_once() -> None:
-    # GIVEN polls that have just asked for other services
+def test_dirty_service_is_polled_after_the_debounce() -> None:
+    # GIVEN a recent poll of another service
     polls, state = TaskPolls(), snapshot(5)
     polls.mark_dirty(["s1"], 100.0)
     polls.on_sent(["s1"], 100.2)
@@ -29,32 +29,32 @@ def test_what_an_event_told_is_asked_for_at_once() -> None:
     assert services == ("s2",)
 
 
-def test_what_is_told_just_before_or_while_it_is_read_is_asked_for_once_more() -> None:
+def test_change_just_before_or_during_a_poll_repeats_it() -> None:
     # GIVEN a service whose tasks are due, and one on which nothing happened
     polls, state = TaskPolls(), snapshot(2)
     polls.mark_dirty(["s0"], 100.0)
-    # WHEN something happens to it a moment before they are asked for
+    # WHEN it changes again just before the poll
     polls.mark_dirty(["s0"], 100.14)
     polls.on_sent(["s0"], 100.15)
-    # THEN they are due once more, and then no more
+    # THEN exactly one more poll is due
     assert polls._dirty == {"s0": 100.14 + DEBOUNCE}
     polls.on_sent(["s0"], 101.15)
     assert polls._dirty == {}
-    # WHEN something happens while the whole list is on its way THEN that list does not answer it
+    # WHEN a service changes while a full listing is in flight THEN it stays dirty
     polls.mark_dirty(["s0"], 110.0)
     polls.mark_dirty(["s1"], 110.5)
     polls.all_read(state, 110.2)
     assert polls._dirty == {"s1": 110.5 + DEBOUNCE}
 
 
-def test_a_flood_of_updates_is_followed_at_a_pace() -> None:
+def test_flood_of_updates_is_throttled() -> None:
     # GIVEN events of very many services
     polls, state = TaskPolls(), snapshot(200)
     polls.mark_dirty(list(state.services), 100.0)
     when, first = polls.due(101.0, state, frozenset())
     assert when is not None
     assert when <= 101.0
-    # WHEN some of them were asked for
+    # WHEN the first batch has been polled
     polls.on_sent(first, 101.0)
     # THEN the next come later, but those on screen at once
     when, _ = polls.due(101.0, state, frozenset())
@@ -65,19 +65,19 @@ def test_a_flood_of_updates_is_followed_at_a_pace() -> None:
     assert when is not None
     assert when <= 101.0
     assert seen in services
-    # AND in the end all were asked for
-    asked, now = set(first), 101.0
-    while len(asked) < 200:
+    # AND eventually all are polled
+    polled, now = set(first), 101.0
+    while len(polled) < 200:
         when, services = polls.due(now, state, frozenset())
         assert when is not None
         assert services
         now = max(now, when)
         polls.on_sent(services, now)
-        asked |= set(services)
+        polled |= set(services)
     assert len(polls._dirty) <= MANY_SERVICES
 
 
-def test_of_hundreds_that_changed_who_is_short_comes_first_and_is_read_again_soon() -> None:
+def test_degraded_service_has_priority_in_a_flood() -> None:
     services = dict(snapshot(300).services)
     services["s299"] = Service(id="s299", name="s299", replicas=2, running=1, has_counts=True)
     polls, state = TaskPolls(), Snapshot(services=MappingProxyType(services))
@@ -89,7 +89,7 @@ def test_of_hundreds_that_changed_who_is_short_comes_first_and_is_read_again_soo
     assert polls.due(101.0, state, frozenset(), flooded=True) == (104.0, ("s299",))
 
 
-def test_who_is_short_is_looked_for_once_a_state() -> None:
+def test_degraded_service_is_detected_in_each_new_snapshot() -> None:
     # GIVEN services that have all their replicas
     polls = TaskPolls()
     state = snapshot(3, replicas=2, running=2, has_counts=True)
@@ -100,23 +100,23 @@ def test_who_is_short_is_looked_for_once_a_state() -> None:
     assert polls.due(1.0, Snapshot(services=MappingProxyType(services)), frozenset())[1] == ("s1",)
 
 
-def test_a_whole_listing_has_to_be_worth_it() -> None:
+def test_full_listing_is_preferred_only_when_cheaper() -> None:
     assert not prefer_full_listing(100, 1_300, 0)
     assert prefer_full_listing(400, 1_300, 1_300_000)
     assert not prefer_full_listing(400, 1_300, 13_000_000)
     assert prefer_full_listing(3_000, 1_300, 13_000_000)
 
 
-def test_a_service_that_is_gone_is_not_asked_for_and_holds_up_no_other() -> None:
-    # GIVEN events of a service that is there, of one that was removed since, and of one that is not listed yet
+def test_unlisted_services_are_not_polled() -> None:
+    # GIVEN events for an existing service, a removed one, and one that is not listed yet
     polls, state = TaskPolls(), snapshot(2)
     polls.mark_dirty(["s1", "gone", "new"], 100.0)
-    # WHEN it is time THEN only that which is there is asked for: an engine answers 404 to all of a request otherwise
+    # THEN only the existing one is polled: an unknown service makes the whole request fail with 404
     assert polls.due(101.0, state, frozenset())[1] == ("s1",)
-    # WHEN the new one is listed THEN it is asked for as well
+    # WHEN the new one is listed THEN it is polled too
     new = Service(id="new", name="new")
     listed = Snapshot(services=MappingProxyType({**state.services, "new": new}))
     assert polls.due(101.0, listed, frozenset())[1] == ("new", "s1")
-    # THEN what is not listed is forgotten in the end
+    # THEN unlisted services are eventually forgotten
     polls.forget(listed.services)
     assert set(polls._dirty) == {"s1", "new"}

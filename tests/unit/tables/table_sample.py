@@ -16,7 +16,7 @@ from tui.text.ago import age
 from tui.text.span import Line
 
 NOW = 1_000_000.0
-PLACE = Location("things")
+LOCATION = Location("things")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,18 +41,18 @@ def key(id: str) -> Key:
 
 
 class World:
-    """The things there are."""
+    """A mutable set of rows."""
 
     def __init__(self, *things: Thing) -> None:
         self.things = {thing.key: thing for thing in things}
         self.now = NOW
         self.listed: dict[Kind, float] = {Kind.SERVICE: NOW}
 
-    def moment(self) -> RenderContext:
+    def render_context(self) -> RenderContext:
         return RenderContext(Snapshot(listed=self.listed), self.now)
 
     def put(self, *things: Thing) -> Changes:
-        """Adds or changes things; the changes that says so."""
+        """Adds or replaces rows and returns the corresponding ``Changes``."""
         self.things.update({thing.key: thing for thing in things})
         return touched(thing.key for thing in things)
 
@@ -69,8 +69,8 @@ class World:
             id="things",
             title="Things",
             kind=Kind.SERVICE,
-            rows=lambda snapshot, place: self.things.values(),
-            row=lambda snapshot, place, name: self.things.get(name),
+            rows=lambda snapshot, location: self.things.values(),
+            row=lambda snapshot, location, name: self.things.get(name),
             columns=(
                 Column("name", "Name", 12, lambda t, m: t.name, sort=lambda t, m: t.name, cut="m", keep=True),
                 Column("state", "State", 10, lambda t, m: state(t.state), sort=lambda t, m: t.state, keep=True),
@@ -92,11 +92,11 @@ def touched(keys: Iterable[Key]) -> Changes:
     return Changes(frozenset(keys), frozenset({Kind.SERVICE}))
 
 
-def by_group(thing: Thing, moment: RenderContext) -> str:
+def by_group(thing: Thing, ctx: RenderContext) -> str:
     return thing.group
 
 
-def errors(thing: Thing, moment: RenderContext, width: int) -> list[Line]:
+def errors(thing: Thing, ctx: RenderContext, width: int) -> list[Line]:
     return [((thing.error, "err"),)] if thing.error else []
 
 

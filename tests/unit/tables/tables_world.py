@@ -1,4 +1,4 @@
-"""A made-up swarm as one snapshot: small, with one of each trouble; what tests of lists and details look at."""
+"""A snapshot of a small swarm with one of each kind of problem, for tests of lists and details."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ HOSTILE = (
 
 
 def _node(name: str, address: str, **more: Any) -> Node:
-    facts: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "id": f"id-{name}",
         "hostname": name,
         "state": "ready",
@@ -84,7 +84,7 @@ def _node(name: str, address: str, **more: Any) -> Node:
         "created": NOW - 41 * DAY,
         "updated": NOW - 41 * DAY,
     }
-    return Node(**{**facts, **more})
+    return Node(**{**defaults, **more})
 
 
 def _manager(leader: bool) -> ManagerStatus:
@@ -105,7 +105,7 @@ NODES = (
 
 
 def _network(name: str, subnet: str, **more: Any) -> Network:
-    facts: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "id": f"net-{name}",
         "name": name,
         "driver": "overlay",
@@ -113,7 +113,7 @@ def _network(name: str, subnet: str, **more: Any) -> Network:
         "ipam": Ipam(configs=(IpamConfig(subnet=subnet, gateway=subnet.rpartition(".")[0] + ".1"),)),
         "created": NOW - 12 * DAY,
     }
-    return Network(**{**facts, **more})
+    return Network(**{**defaults, **more})
 
 
 def _local(name: str, driver: str, subnet: str = "") -> Network:
@@ -147,7 +147,7 @@ NETWORKS = (
 
 def _service(name: str, image: str, *networks: str, **more: Any) -> Service:
     stack = name.partition("_")[0] if "_" in name else ""
-    facts: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "id": f"svc-{name}",
         "version": 7,
         "name": name,
@@ -162,7 +162,7 @@ def _service(name: str, image: str, *networks: str, **more: Any) -> Service:
         "created": NOW - 12 * DAY,
         "updated": NOW - 2 * DAY,
     }
-    return Service(**{**facts, **more})
+    return Service(**{**defaults, **more})
 
 
 SERVICES = (
@@ -224,7 +224,7 @@ def _task(service: str, slot: int, node: str, state: str = "running", **more: An
     network = {"webapp1": "myoverlaynetwork", "mysql": "myoverlaynetwork"}.get(
         service, "observe_metrics" if service.startswith("observe") else "shop_backend"
     )
-    facts: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "id": ident,
         "service_id": f"svc-{service}",
         "node_id": f"id-{node}" if node else "",
@@ -238,7 +238,7 @@ def _task(service: str, slot: int, node: str, state: str = "running", **more: An
         "created": NOW - 2 * DAY,
         "since": NOW - 2 * DAY,
     }
-    return Task(**{**facts, **more})
+    return Task(**{**defaults, **more})
 
 
 def _failed(slot: int, node: str, seconds: float, *, past: bool = True, error: str = ERROR) -> Task:
@@ -299,7 +299,7 @@ def _container(name: str, task: Task | None = None, **more: Any) -> Container:
             "com.docker.swarm.task.id": task.id,
             "com.docker.swarm.node.id": task.node_id,
         }
-    facts: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "id": ident,
         "name": name,
         "node_id": "id-manager-1",
@@ -311,7 +311,7 @@ def _container(name: str, task: Task | None = None, **more: Any) -> Container:
         "since": NOW - 2 * DAY,
         "labels": labels,
     }
-    return Container(**{**facts, **more})
+    return Container(**{**defaults, **more})
 
 
 CONTAINERS = (
@@ -393,7 +393,7 @@ SWARM = Swarm(
 
 def world(**more: Any) -> Snapshot:
     """The snapshot; ``more`` replaces fields."""
-    facts: dict[str, Any] = {
+    defaults: dict[str, Any] = {
         "taken": NOW,
         "link": Link(endpoint="unix:///var/run/docker.sock", node_id="id-manager-1", state=LinkState.LIVE, fresh=NOW),
         "engine": ENGINE,
@@ -443,10 +443,10 @@ def world(**more: Any) -> Snapshot:
         },
         "listed": dict.fromkeys(Kind, NOW),
     }
-    return Snapshot(**{**facts, **more})
+    return Snapshot(**{**defaults, **more})
 
 
-def moment(snapshot: Snapshot | None = None, **more: Any) -> RenderContext:
+def render_context(snapshot: Snapshot | None = None, **more: Any) -> RenderContext:
     """The snapshot at :data:`NOW`."""
     return replace(RenderContext(snapshot=snapshot if snapshot is not None else world(), now=NOW), **more)
 

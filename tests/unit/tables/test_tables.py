@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from backends.model import Changes, Container, Key, Kind, Snapshot
-from tests.unit.tables.tables_world import EVENTS, Log, bare, hostile, moment, world
+from tests.unit.tables.tables_world import EVENTS, Log, bare, hostile, render_context, world
 from tui.locations import Location
 from tui.tables.events import events_table
 from tui.tables.model import TableModel
@@ -61,32 +61,34 @@ def check_line(row: Line | str) -> None:
         assert set(style.split()) <= TOKENS | ATTRIBUTES | {f"on_{t}" for t in TOKENS}, style
 
 
-def rows_of(place: Location, snapshot: Snapshot) -> tuple[TableSpec[Any], list[Any]]:
-    spec = table_of(place, Log(*EVENTS))
-    return spec, list(spec.rows(snapshot, place))
+def rows_of(location: Location, snapshot: Snapshot) -> tuple[TableSpec[Any], list[Any]]:
+    spec = table_of(location, Log(*EVENTS))
+    return spec, list(spec.rows(snapshot, location))
 
 
-def cell(place: Location, snapshot: Snapshot, key: Key, column: str) -> str:
-    spec, rows = rows_of(place, snapshot)
+def cell(location: Location, snapshot: Snapshot, key: Key, column: str) -> str:
+    spec, rows = rows_of(location, snapshot)
     row = next(r for r in rows if spec.key(r) == key)
-    found = next(c for c in spec.columns if c.id == column).cell(row, moment(snapshot))
-    return found if isinstance(found, str) else plain(found)
+    result = next(c for c in spec.columns if c.id == column).cell(row, render_context(snapshot))
+    return result if isinstance(result, str) else plain(result)
 
 
-def under(place: Location, snapshot: Snapshot, key: Key, cells: int = 90) -> list[str]:
-    spec, rows = rows_of(place, snapshot)
+def under(location: Location, snapshot: Snapshot, key: Key, cells: int = 90) -> list[str]:
+    spec, rows = rows_of(location, snapshot)
     assert spec.under is not None
-    return [plain(row) for row in spec.under(next(r for r in rows if spec.key(r) == key), moment(snapshot), cells)]
+    return [
+        plain(row) for row in spec.under(next(r for r in rows if spec.key(r) == key), render_context(snapshot), cells)
+    ]
 
 
 @pytest.mark.parametrize("snapshot", WORLDS)
-@pytest.mark.parametrize("place", PLACES, ids=lambda p: f"{p.view}-{p.scope[-1].kind if p.scope else 'all'}")
-def test_every_row_renders(place: Location, snapshot: str) -> None:
+@pytest.mark.parametrize("location", PLACES, ids=lambda p: f"{p.view}-{p.scope[-1].kind if p.scope else 'all'}")
+def test_every_row_renders(location: Location, snapshot: str) -> None:
     # GIVEN any list over a full, an almost empty and a hostile swarm
     state = WORLDS[snapshot]()
-    now: RenderContext = moment(state)
-    spec, rows = rows_of(place, state)
-    # WHEN all that a list can say of each row is asked for
+    now: RenderContext = render_context(state)
+    spec, rows = rows_of(location, state)
+    # WHEN every callback is evaluated for each row
     for row in rows:
         key = spec.key(row)
         for column in spec.columns:
@@ -104,21 +106,21 @@ def test_every_row_renders(place: Location, snapshot: str) -> None:
             assert isinstance(reader(row, now), str)
         spec.fault(row, now)
         # AND a row is found again by its key
-        if spec.row is not None and place.view != "events":
-            again = spec.row(state, place, key)
+        if spec.row is not None and location.view != "events":
+            again = spec.row(state, location, key)
             assert again is not None
             assert spec.key(again) == key
     # AND keys are unique
     assert len({spec.key(row) for row in rows}) == len(rows)
     if spec.note is not None:
-        assert isinstance(spec.note(now, place), str)
-    for line in spec.footer(now, place, 100) if spec.footer is not None else ():
+        assert isinstance(spec.note(now, location), str)
+    for line in spec.footer(now, location, 100) if spec.footer is not None else ():
         check_line(line)
 
 
 @pytest.mark.parametrize("table", TABLES.values(), ids=lambda t: t.id)
 def test_columns_are_declared_soundly(table: TableSpec[Any]) -> None:
-    # GIVEN letters that act in lists (design, section 8; arrange, open, look)
+    # GIVEN the letters that are bound to actions in lists
     taken = set("TEDXMRFJGAKh")
     # WHEN the columns of a list are read
     letters = [column.sort_key for column in table.columns if column.sort_key]
@@ -133,11 +135,11 @@ def test_columns_are_declared_soundly(table: TableSpec[Any]) -> None:
 
 
 @pytest.mark.parametrize("table", TABLES.values(), ids=lambda t: t.id)
-def test_a_change_that_means_nothing_touches_nothing(table: TableSpec[Any]) -> None:
+def test_unrelated_change_affects_no_rows(table: TableSpec[Any]) -> None:
     # WHEN an object of a kind that no list is made of changes
     changes = Changes(frozenset({Key(Kind.SWARM, "x")}), frozenset({Kind.SWARM}))
     assert table.affected is not None
-    # THEN no row is made anew
+    # THEN no row is rebuilt
     assert list(table.affected(world(), Location(table.id), changes) or ()) == []
 
 
@@ -151,27 +153,27 @@ def test_a_container_that_changes_touches_one_row() -> None:
     assert affected(world(), Location("containers"), changes) == {key}
 
 
-def test_containers_are_named_without_their_service_and_follow_their_link() -> None:
+def test_container_rows_ignore_services_and_follow_links() -> None:
     # GIVEN containers of services THEN their rows are the same before the services are listed
-    snapshot, spec, place = world(), TABLES["containers"], Location("containers")
+    snapshot, spec, location = world(), TABLES["containers"], Location("containers")
     assert any(c.task_id in snapshot.tasks for c in snapshot.containers.values())
-    assert list(spec.rows(world(services={}), place)) == list(spec.rows(snapshot, place))
-    box = next(c for c in snapshot.containers.values() if c.task_id in snapshot.tasks)
-    listed = Changes(frozenset({Key(Kind.SERVICE, box.service_id)}), frozenset({Kind.SERVICE}))
-    assert spec.affected(snapshot, place, listed) == set()
+    assert list(spec.rows(world(services={}), location)) == list(spec.rows(snapshot, location))
+    container = next(c for c in snapshot.containers.values() if c.task_id in snapshot.tasks)
+    listed = Changes(frozenset({Key(Kind.SERVICE, container.service_id)}), frozenset({Kind.SERVICE}))
+    assert spec.affected(snapshot, location, listed) == set()
     # but for one that was renamed
-    renamed = world(containers={box.id: msgspec.structs.replace(box, name="mine")})
-    assert spec.affected(renamed, place, listed) == {box.key}
-    # WHEN the engine counts its containers anew THEN no row is made anew, unless it names the machine
+    renamed = world(containers={container.id: msgspec.structs.replace(container, name="mine")})
+    assert spec.affected(renamed, location, listed) == {container.key}
+    # WHEN the engine info changes THEN no row is rebuilt, unless the rows show the engine's name
     changes = Changes(frozenset({snapshot.engine.key}), frozenset({Kind.ENGINE}), links=True)
-    assert spec.affected(snapshot, place, changes) == set()
-    assert spec.affected(world(nodes={}), place, changes) is None
+    assert spec.affected(snapshot, location, changes) == set()
+    assert spec.affected(world(nodes={}), location, changes) is None
     # WHEN a node is lost THEN every row may be old
-    model = TableModel(spec, place)
+    model = TableModel(spec, location)
     model.set(RenderContext(snapshot, 0.0))
     rows = dict(model.rows)
     assert model.update(RenderContext(snapshot, 0.0), Changes(links=True)).everything
-    # AND none is made anew for that: there may be hundreds of nodes
+    # AND none is rebuilt for that: there may be hundreds of nodes
     assert all(model.rows[key] is row for key, row in rows.items())
 
 
@@ -182,13 +184,13 @@ def test_a_task_that_changes_touches_the_row_of_its_service() -> None:
     assert affected(world(), Location("services"), changes) == {Key(Kind.SERVICE, "svc-shop_worker")}
 
 
-def test_a_container_that_went_is_no_row() -> None:
+def test_removed_container_has_no_row() -> None:
     spec = TABLES["containers"]
     assert spec.row is not None
     assert spec.row(world(containers={}), Location("containers"), Key(Kind.CONTAINER, "c-adminer")) is None
 
 
-def test_a_failing_service_is_loud() -> None:
+def test_failing_service_is_flagged() -> None:
     # GIVEN one of four replicas of shop_worker runs and others failed
     key = Key(Kind.SERVICE, "svc-shop_worker")
     # THEN its row says so
@@ -196,7 +198,7 @@ def test_a_failing_service_is_loud() -> None:
     assert cell(Location("services"), world(), key, "state") == "✗ failing"
 
 
-def test_a_rollout_says_how_far_it_is() -> None:
+def test_rollout_shows_its_progress() -> None:
     assert cell(Location("services"), world(), Key(Kind.SERVICE, "svc-shop_api"), "state") == "◐ updating 1/2"
 
 
@@ -205,52 +207,52 @@ def test_host_ports_are_marked() -> None:
     assert cell(Location("services"), world(), key, "ports") == "9100 host"
 
 
-def test_an_error_of_a_task_stands_in_full_below_it_once() -> None:
+def test_task_error_is_shown_in_full_only_once() -> None:
     # GIVEN the tasks of a crash-looping service
-    place = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
+    location = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
     # WHEN its current failure is rendered
-    text = " ".join(under(place, world(), Key(Kind.TASK, "task-worker-3-12")))
+    text = " ".join(under(location, world(), Key(Kind.TASK, "task-worker-3-12")))
     # THEN the whole error is below it
     assert text.endswith('exec: "/app/worker": permission denied: unknown')
     # AND equal errors of past tasks are folded
-    assert cell(place, world(), Key(Kind.TASK, "task-worker-3-26"), "error") == "same error"
-    assert under(place, world(), Key(Kind.TASK, "task-worker-3-26")) == []
-    # AND another one is told
-    assert cell(place, world(), Key(Kind.TASK, "task-worker-3-360"), "error") == "node worker-5 is down"
+    assert cell(location, world(), Key(Kind.TASK, "task-worker-3-26"), "error") == "same error"
+    assert under(location, world(), Key(Kind.TASK, "task-worker-3-26")) == []
+    # AND a different error is shown
+    assert cell(location, world(), Key(Kind.TASK, "task-worker-3-360"), "error") == "node worker-5 is down"
 
 
 def test_past_tasks_have_their_own_group() -> None:
-    place = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
-    spec, rows = rows_of(place, world())
+    location = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
+    spec, rows = rows_of(location, world())
     assert spec.group is not None
-    groups = {spec.key(row).id: spec.group(row, moment()) for row in rows}
+    groups = {spec.key(row).id: spec.group(row, render_context()) for row in rows}
     assert groups["task-worker-3-12"] == ""
     assert groups["task-worker-3-26"].startswith("Past tasks  newest first")
 
 
-def test_a_delayed_task_says_when_it_starts() -> None:
-    place = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
+def test_delayed_task_shows_its_start_time() -> None:
+    location = Location("tasks", (Key(Kind.SERVICE, "svc-shop_worker"),))
     key = Key(Kind.TASK, "task-shop_worker-4-worker-2-ready")
-    assert cell(place, world(), key, "state") == "▲ waiting"
-    assert under(place, world(), key)[0].startswith("starts in 3 s, restart delay 5 s")
+    assert cell(location, world(), key, "state") == "▲ waiting"
+    assert under(location, world(), key)[0].startswith("starts in 3 s, restart delay 5 s")
 
 
 def test_the_name_of_a_containers_task_is_short() -> None:
     assert cell(Location("containers"), world(), Key(Kind.CONTAINER, "c-webapp1-1"), "name") == "webapp1.1"
 
 
-def test_containers_say_which_nodes_are_missing() -> None:
+def test_container_list_reports_missing_nodes() -> None:
     spec = TABLES["containers"]
     assert spec.note is not None
     assert spec.footer is not None
-    assert spec.note(moment(), Location("containers")) == "on 1 of 7 nodes"
-    assert "not asked" in plain(spec.footer(moment(), Location("containers"), 100)[-1])
+    assert spec.note(render_context(), Location("containers")) == "on 1 of 7 nodes"
+    assert "not connected" in plain(spec.footer(render_context(), Location("containers"), 100)[-1])
 
 
 def test_networks_of_the_swarm_come_before_the_local_ones() -> None:
     spec, rows = rows_of(Location("networks"), world())
     assert spec.group is not None
-    groups = {spec.key(row).id: spec.group(row, moment()) for row in rows}
+    groups = {spec.key(row).id: spec.group(row, render_context()) for row in rows}
     assert groups["net-ingress"] == ""
     assert groups["net-bridge"] == "Local networks of manager-1"
 
@@ -261,25 +263,25 @@ def test_a_full_network_is_flagged() -> None:
 
 
 def test_endpoints_of_all_nodes_are_listed_from_the_tasks() -> None:
-    place = Location("endpoints", (Key(Kind.NETWORK, "net-myoverlaynetwork"),))
-    spec, rows = rows_of(place, world())
+    location = Location("endpoints", (Key(Kind.NETWORK, "net-myoverlaynetwork"),))
+    spec, rows = rows_of(location, world())
     assert [row.name for row in rows] == ["mysql.1", "webapp1.1", "webapp1.2", "webapp1.3", "lb-myoverlaynetwork"]
-    assert cell(place, world(), spec.key(rows[1]), "mac") == "02:42:0a:00:09:05"
+    assert cell(location, world(), spec.key(rows[1]), "mac") == "02:42:0a:00:09:05"
 
 
-def test_a_container_that_ended_is_no_endpoint() -> None:
+def test_exited_container_is_not_an_endpoint() -> None:
     # GIVEN a network on which a container ran once, and another that runs
-    place = Location("endpoints", (Key(Kind.NETWORK, "net-bridge"),))
+    location = Location("endpoints", (Key(Kind.NETWORK, "net-bridge"),))
     base = world()
     ended = msgspec.structs.replace(
         base.containers["c-adminer"], id="c-ended", name="ended", state="exited", exit_code=1
     )
     snapshot = world(containers={**base.containers, ended.id: ended})
-    spec, rows = rows_of(place, snapshot)
+    spec, rows = rows_of(location, snapshot)
     # THEN only the living one is on it, in the list as in the count
     assert "ended" not in [row.name for row in rows]
     assert spec.row is not None
-    assert spec.row(snapshot, place, ended.key) is None
+    assert spec.row(snapshot, location, ended.key) is None
     assert cell(Location("networks"), snapshot, Key(Kind.NETWORK, "net-bridge"), "endpoints") == str(
         len([row for row in rows if not row.balancer])
     )
@@ -289,20 +291,20 @@ def test_new_events_touch_only_their_rows() -> None:
     # GIVEN a list of events that was shown
     log = Log(*EVENTS[:3])
     spec = events_table(log)
-    place = Location("events")
-    assert len(list(spec.rows(world(), place))) == 3
+    location = Location("events")
+    assert len(list(spec.rows(world(), location))) == 3
     assert spec.affected is not None
     assert spec.row is not None
     # WHEN two more come
     log.events += EVENTS[3:]
-    keys = list(spec.affected(world(), place, Changes(events=2)) or ())
+    keys = list(spec.affected(world(), location, Changes(events=2)) or ())
     # THEN two rows are new
-    rows = [spec.row(world(), place, key) for key in keys]
+    rows = [spec.row(world(), location, key) for key in keys]
     assert [row.number for row in rows if row] == [3, 4]
-    assert spec.affected(world(), place, Changes(events=0)) == ()
+    assert spec.affected(world(), location, Changes(events=0)) == ()
 
 
-def test_rows_about_an_object_name_it() -> None:
+def test_rows_have_a_subject() -> None:
     # GIVEN lists in which one object may have several rows
     for view in ("events", "ports", "overview"):
         spec, rows = rows_of(Location(view), world())
@@ -313,7 +315,7 @@ def test_rows_about_an_object_name_it() -> None:
         assert all(key is None or key.kind is not Kind.ENGINE for key in subjects)
 
 
-def test_a_container_of_a_silent_node_is_dimmed() -> None:
+def test_container_on_a_stale_node_is_dimmed() -> None:
     from backends.model import Link, LinkState
 
     link = Link(endpoint="ssh://w", node_id="id-worker-5", state=LinkState.STALE, since=1, fresh=1)
@@ -321,42 +323,42 @@ def test_a_container_of_a_silent_node_is_dimmed() -> None:
     state = world(links={"id-worker-5": link}, containers={"far": container})
     spec, rows = rows_of(Location("containers"), state)
     assert spec.style is not None
-    assert spec.style(rows[0], moment(state)) == "faint"
+    assert spec.style(rows[0], render_context(state)) == "faint"
     assert cell(Location("containers"), state, container.key, "state").startswith("? ")
 
 
 @pytest.mark.parametrize("view", ["volumes", "images", "configs", "secrets"])
-def test_faults_only_hides_what_is_never_wrong(view: str) -> None:
+def test_faults_only_hides_stateless_objects(view: str) -> None:
     # GIVEN a list of things that have no state of their own
     spec, rows = rows_of(Location(view), world())
     assert rows
     # WHEN only faults are shown THEN none of them is
     model = TableModel(spec, Location(view, faults=True))
-    model.set(moment())
+    model.set(render_context())
     assert (len(model.rows), model.order) == (len(rows), [])
 
 
-def test_the_line_of_a_change_is_whole_in_both_details_and_copied_as_one() -> None:
+def test_journal_detail_wraps_the_command_and_copies_it_whole() -> None:
     from backends.change.run.journal import JournalEntry
     from tui.tables.journal import JOURNAL
 
     # GIVEN a change whose line is longer than the list and the detail are wide
-    asked = "docker service update --image registry.example/team/shop/api:2.8.1 --env-add LOG_LEVEL=debug"
-    asked += " --constraint-add node.labels.disk==ssd --label-add owner=team shop_api"
+    command = "docker service update --image registry.example/team/shop/api:2.8.1 --env-add LOG_LEVEL=debug"
+    command += " --constraint-add node.labels.disk==ssd --label-add owner=team shop_api"
     sent = f"POST /services/{'c5r1' * 6}/update?registryAuthFrom=spec&version=48102"
-    entry = JournalEntry(0.0, "prod", asked, "done", "shop_api updated", "1", "service shop_api", sent=(sent,))
+    entry = JournalEntry(0.0, "prod", command, "done", "shop_api updated", "1", "service shop_api", sent=(sent,))
     assert JOURNAL.detail is not None
     # WHEN it is described, beside the list or below it
-    detail = JOURNAL.detail(entry, moment(), 38)
+    detail = JOURNAL.detail(entry, render_context(), 38)
     for rows in (detail.lines, detail.compact):
         texts = ["".join(text for text, _ in row) for row in rows]
         # THEN all of it is there, on as many rows as it needs
         assert all(len(text) <= 38 for text in texts)
-        assert asked.replace(" ", "") in "".join(texts).replace(" ", "")
+        assert command.replace(" ", "") in "".join(texts).replace(" ", "")
     # and the requests too
     assert sent.replace(" ", "") in "".join(text for row in detail.lines for text, _ in row).replace(" ", "")
     # and one line is copied
-    assert detail.command == asked
+    assert detail.command == command
 
 
 @pytest.mark.parametrize(
@@ -370,8 +372,8 @@ def test_the_journal_names_what_was_changed_in_80_columns(line: str) -> None:
     from backends.change.run.journal import JournalEntry
     from tui.tables.journal import JOURNAL
 
-    # GIVEN a line that is longer than its column, wherever in it the name stands
+    # GIVEN a command that is longer than its column, with the name at any position
     entry = JournalEntry(0.0, "prod", line, "done", what="service shop_web")
     # WHEN the row is drawn in 80 columns THEN the name is in it
-    block = render(JOURNAL, entry, moment(), place_columns(JOURNAL, 80, wide=False), 80)
+    block = render(JOURNAL, entry, render_context(), place_columns(JOURNAL, 80, wide=False), 80)
     assert "shop_web" in "".join(text for cell in block.cells for text, _ in cell)

@@ -1,4 +1,4 @@
-"""Text on its way to the clipboard, and what is said of it."""
+"""Copying to the clipboard, and the confirmation message."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ TEXT = "docker service scale web=5 # ü"
 OSC_52 = f"\x1b]52;c;{base64.b64encode(TEXT.encode()).decode()}\a"
 
 
-def test_gnu_screen_passes_on_what_is_wrapped_for_it() -> None:
-    # GIVEN a terminal of its own THEN nothing is added
+def test_gnu_screen_gets_wrapped_chunks() -> None:
+    # GIVEN a plain terminal THEN nothing is added
     assert wrapped(TEXT, {"TERM": "xterm-256color"}) == ""
     # GIVEN GNU screen, which takes short strings only
     pieces = wrapped(TEXT * 60, {"TERM": "screen.xterm-256color", "STY": "1.pts-0"}).split("\x1b\\")
@@ -31,18 +31,18 @@ def test_tmux_gets_its_own_wrapping() -> None:
 
 
 @pytest.mark.parametrize(
-    ("client", "said"),
+    ("client", "message"),
     [
         ("xterm-256color 256,clipboard,title", "copied the name"),
-        ("linux 256,title", "copied the name to tmux alone: its prefix, then ] pastes"),
-        ("tmux-256color 256,clipboard", "sent the name; a tmux outside passes it on with set-clipboard on"),
-        ("", "sent the name; tmux before 3.2 passes it on with set-clipboard on"),
+        ("linux 256,title", "copied the name to the tmux buffer only; paste with prefix, then ]"),
+        ("tmux-256color 256,clipboard", "copied the name if outer tmux has set-clipboard on"),
+        ("", "copied the name if set-clipboard is on (tmux < 3.2)"),
     ],
 )
-async def test_tmux_is_handed_the_text_and_asked_how_far_it_goes(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, client: str, said: str
+async def test_tmux_receives_the_text_and_its_client_sets_the_message(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, client: str, message: str
 ) -> None:
-    # GIVEN a tmux that notes what it is given; an old one knows no -w
+    # GIVEN a fake tmux that records its input; an old one does not support -w
     tmux = tmp_path / "tmux"
     old = "" if client else "exit 1\n"
     tmux.write_text(
@@ -50,13 +50,13 @@ async def test_tmux_is_handed_the_text_and_asked_how_far_it_goes(
     )
     tmux.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
-    # WHEN something is copied in it THEN it has the text, and what is said is so
-    assert await copy_and_report(TEXT, "the name", {"TMUX": "x,1,0", "TERM": "tmux-256color"}) == said
+    # WHEN text is copied THEN tmux has it, and the message says how far it got
+    assert await copy_and_report(TEXT, "the name", {"TMUX": "x,1,0", "TERM": "tmux-256color"}) == message
     if client:
         assert (tmp_path / "buffer").read_text() == TEXT
 
 
-async def test_without_tmux_the_name_of_the_terminal_tells() -> None:
+async def test_without_tmux_term_sets_the_message() -> None:
     assert await copy_and_report(TEXT, "the name", {"TERM": "xterm"}) == "copied the name"
     assert await copy_and_report(TEXT, "", {"TERM": "screen", "STY": "1.pts-0"}) == "copied"
     # GIVEN a login by SSH from within tmux

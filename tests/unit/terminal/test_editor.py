@@ -1,4 +1,4 @@
-"""The user's editor: which it is, what it gets, and that nothing of a secret stays behind."""
+"""The external editor: selection, editing, and cleanup of secrets."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tui.terminal.editor import EditorError, edit_text, editor_command, memory_folder
+from tui.terminal.editor import EditorError, edit_text, editor_command, tmpfs_directory
 
 
 class App:
@@ -38,13 +38,13 @@ def scripted(monkeypatch: pytest.MonkeyPatch, folder: Path, code: str) -> None:
 def test_the_editor_is_visual_then_editor_with_its_arguments() -> None:
     assert editor_command({"VISUAL": "", "EDITOR": "sh -c 'a b'"})[1:] == ("-c", "a b")
     assert editor_command({"VISUAL": "env -i", "EDITOR": "sh"})[1:] == ("-i",)
-    with pytest.raises(EditorError, match="EDITOR names no-such-editor, which is not installed"):
+    with pytest.raises(EditorError, match="EDITOR is set to no-such-editor, which is not installed"):
         editor_command({"EDITOR": "no-such-editor"})
     with pytest.raises(EditorError, match="quote"):
         editor_command({"EDITOR": "sh 'a"})
 
 
-def test_an_editor_writes_a_secret_nowhere_else(tmp_path: Path) -> None:
+def test_vim_writes_no_extra_files_for_a_secret(tmp_path: Path) -> None:
     # GIVEN vi as Debian has it: a link
     vim, link = tmp_path / "vim.basic", tmp_path / "vi"
     vim.write_text("#!/bin/sh\n")
@@ -62,10 +62,10 @@ async def test_text_comes_back_as_edited(monkeypatch: pytest.MonkeyPatch, tmp_pa
     assert app.drawn
 
 
-async def test_an_editor_that_fails_gives_no_text(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+async def test_failing_editor_raises_editor_error(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     scripted(monkeypatch, tmp_path, "sys.exit(1)")
     app: Any = App()
-    with pytest.raises(EditorError, match="ended with exit 1"):
+    with pytest.raises(EditorError, match="exited with code 1"):
         await edit_text(app, b"a", "a")
     assert app.drawn
 
@@ -73,28 +73,28 @@ async def test_an_editor_that_fails_gives_no_text(monkeypatch: pytest.MonkeyPatc
 @pytest.mark.skipif(not Path("/dev/shm").exists(), reason="needs a folder in memory")
 @pytest.mark.parametrize("end", ["", "sys.exit(3)"])
 async def test_a_secret_is_in_memory_and_wiped(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, end: str) -> None:
-    # GIVEN an editor that keeps a swap file, and a second name of it by which its end can be seen
-    seen, kept = tmp_path / "seen", Path(memory_folder()) / f"kept-{tmp_path.name}"
+    # GIVEN an editor that writes a swap file, and a hard link to inspect that file afterwards
+    seen, hard_link = tmp_path / "seen", Path(tmpfs_directory()) / f"kept-{tmp_path.name}"
     code = (
         "import os\npath.write_text('hunter2\\n')\nswap = path.with_name('.swap')\nswap.write_text('hunter2')\n"
-        f"os.link(swap, {str(kept)!r})\n"
+        f"os.link(swap, {str(hard_link)!r})\n"
         "modes = [f'{one.stat().st_mode:o}' for one in (path, path.parent)]\n"
         f"pathlib.Path({str(seen)!r}).write_text(' '.join([str(path), *modes]))"
     )
     scripted(monkeypatch, tmp_path, f"{code}\n{end}")
     app: Any = App()
     try:
-        # WHEN it ends, well or badly
+        # WHEN it exits, successfully or not
         with pytest.raises(EditorError) if end else contextlib.nullcontext():
             assert await edit_text(app, b"", "db_password", secret=True) == b"hunter2"
         # THEN the folder was private and in memory, and is gone; the swap file was overwritten
         path, file_mode, folder_mode = seen.read_text().split()
-        assert path.startswith(memory_folder())
+        assert path.startswith(tmpfs_directory())
         assert (file_mode, folder_mode) == ("100600", "40700")
         assert not Path(path).parent.exists()
-        assert kept.read_bytes() == bytes(7)
+        assert hard_link.read_bytes() == bytes(7)
     finally:
-        kept.unlink(missing_ok=True)
+        hard_link.unlink(missing_ok=True)
 
 
 def test_a_folder_on_a_disk_is_refused(tmp_path: Path) -> None:
@@ -102,8 +102,8 @@ def test_a_folder_on_a_disk_is_refused(tmp_path: Path) -> None:
     mounts = tmp_path / "mounts"
     mounts.write_text("/dev/sda1 / ext4 rw 0 0\n")
     # WHEN a secret is to be edited, THEN that is refused
-    with pytest.raises(EditorError, match="kept in memory only"):
-        memory_folder({"XDG_RUNTIME_DIR": str(tmp_path)}, mounts)
-    # AND the user's own folder will do where it is in memory
+    with pytest.raises(EditorError, match="No writable tmpfs directory"):
+        tmpfs_directory({"XDG_RUNTIME_DIR": str(tmp_path)}, mounts)
+    # AND XDG_RUNTIME_DIR is used if it is a tmpfs
     mounts.write_text(f"/dev/sda1 / ext4 rw 0 0\nrun {tmp_path} tmpfs rw 0 0\n")
-    assert memory_folder({"XDG_RUNTIME_DIR": str(tmp_path)}, mounts) == str(tmp_path)
+    assert tmpfs_directory({"XDG_RUNTIME_DIR": str(tmp_path)}, mounts) == str(tmp_path)

@@ -1,4 +1,4 @@
-"""The escape key, and what only begins with its byte."""
+"""Distinguishing the Escape key from escape sequences and pastes."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ ESC = Escape()
 
 
 def fed(*texts: str) -> list[str | Escape]:
-    """Events made of pieces of input with silence after them; neighbours joined."""
+    """Returns the events for chunks of input followed by a pause, with adjacent strings joined."""
     escapes = Escapes()
-    found: list[str | Escape] = []
+    events: list[str | Escape] = []
     for piece in [*(p for text in texts for p in escapes.feed(text, 0.0)), *escapes.tick(0.1)]:
-        if isinstance(piece, str) and found and isinstance(found[-1], str):
-            found[-1] += piece
+        if isinstance(piece, str) and events and isinstance(events[-1], str):
+            events[-1] += piece
         else:
-            found.append(piece)
-    return found
+            events.append(piece)
+    return events
 
 
 @pytest.mark.parametrize(
-    ("sent", "means"),
+    ("sent", "expected"),
     [
         ("\x1b", [ESC]),
         ("\x1b6", [ESC, "6"]),
@@ -41,24 +41,24 @@ def fed(*texts: str) -> list[str | Escape]:
         ("\x1b[200~a\x1b6\x1b[201~\x1b6", ["\x1b[200~a\x1b6\x1b[201~", ESC, "6"]),
     ],
 )
-def test_a_key_is_told_from_a_sequence(sent: str, means: list[str | Escape]) -> None:
-    assert fed(sent) == means
+def test_escape_key_is_distinguished_from_sequences(sent: str, expected: list[str | Escape]) -> None:
+    assert fed(sent) == expected
 
 
-def test_a_sequence_may_come_in_halves() -> None:
+def test_sequence_may_be_split_across_reads() -> None:
     assert fed("x\x1b", "[A") == ["x\x1b[A"]
     assert fed("\x1b", "6") == [ESC, "6"]
     assert fed("\x1b[20", "0~\x1b6\x1b", "[2", "01~\x1b6") == ["\x1b[200~\x1b6\x1b[201~", ESC, "6"]
     assert fed("\x1b[200~\x1b", "6\x1b[201~") == ["\x1b[200~\x1b6\x1b[201~"]
 
 
-def test_a_paste_that_never_ends_is_ended() -> None:
+def test_unterminated_paste_times_out() -> None:
     # GIVEN a paste whose end was lost
     escapes = Escapes()
     escapes.feed("\x1b[200~abc", 100.0)
     # WHEN the link is slow THEN it is waited for
     assert escapes.tick(100.0 + PASTE_TIMEOUT) == []
-    # WHEN nothing comes for long THEN it ends, once, and keys are keys again
+    # WHEN the timeout expires THEN the paste is ended once, and keys work again
     assert escapes.tick(100.1 + PASTE_TIMEOUT) == ["\x1b[201~"]
     assert escapes.tick(200.0) == []
     assert escapes.feed("\x1b6", 201.0) == [ESC, "6"]
@@ -81,12 +81,12 @@ def test_nothing_is_lost(text: str) -> None:
         "x" + "ab" * 600,
     ],
 )
-def test_text_with_a_line_end_in_one_piece_is_a_paste(text: str) -> None:
+def test_text_with_a_newline_in_one_read_is_a_paste(text: str) -> None:
     assert fed(text) == [f"\x1b[200~{text}\x1b[201~"]
-    # AND beside what the terminal says by itself
+    # AND also after a focus report
     assert fed(f"\x1b[I{text}") == [f"\x1b[I\x1b[200~{text}\x1b[201~"]
 
 
 @pytest.mark.parametrize("text", ["s5\r", "s120\r", ":nodes\r", "/web\r", "j" * 60 + "\r", "\r", "docker service ls"])
-def test_what_may_have_been_typed_while_a_link_hung_stays_keys(text: str) -> None:
+def test_plausible_typeahead_is_not_a_paste(text: str) -> None:
     assert fed(text) == [text]

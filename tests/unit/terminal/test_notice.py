@@ -1,10 +1,10 @@
-"""Notifications as terminals have them."""
+"""Desktop notification sequences for each terminal."""
 
 from __future__ import annotations
 
 import pytest
 
-from tui.terminal.notice import notice
+from tui.terminal.notice import notification_sequence
 
 
 @pytest.mark.parametrize(
@@ -17,11 +17,11 @@ from tui.terminal.notice import notice
         ({"TERM": "linux"}, ""),
     ],
 )
-def test_each_terminal_gets_what_it_knows(environ: dict[str, str], code: str) -> None:
-    assert notice("web; db", environ) == code
+def test_each_terminal_gets_its_own_sequence(environ: dict[str, str], code: str) -> None:
+    assert notification_sequence("web; db", environ) == code
 
 
-def test_text_of_the_swarm_cannot_end_the_sequence() -> None:
+def test_control_characters_cannot_end_the_sequence() -> None:
     # WHEN a name holds control characters THEN they are shown, not obeyed
-    code = notice("a\a\x1b]52;c;b3duZWQ=\a\nb", {"TERM": "xterm"})
+    code = notification_sequence("a\a\x1b]52;c;b3duZWQ=\a\nb", {"TERM": "xterm"})
     assert (code.count("\x1b"), code.count("\a"), code.count("\n")) == (1, 1, 0)

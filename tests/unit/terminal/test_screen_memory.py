@@ -1,4 +1,4 @@
-"""Only what differs is sent, and the screen is the same as if all had been."""
+"""Screen diffing: only changed cells are sent, and the result equals a full repaint."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Terminal:
                 self.cells |= dict.fromkeys(product(rows, columns), (" ", parts(self.pen)[2]))
             else:
                 attributes, _, background = style = parts(self.pen)
-                # Of a blank only the background is seen, unless it is underlined, reversed or struck.
+                # A space shows only its background, unless it is underlined, reversed or struck through.
                 plain = char == " " and not attributes & {"4", "7", "9"}
                 self.cells[self.y, self.x] = (char, background if plain else style)
                 self.x = min(self.x + 1, self.width)
@@ -68,12 +68,12 @@ def cells_of(data: str, *size: int) -> dict[tuple[int, int], tuple[str, object]]
 
 
 def send(memory: ScreenMemory, data: str, height: int = 0) -> str:
-    memory.note(data, height)
+    memory.add_frame(data, height)
     return memory.changes()
 
 
 def piece(x: int, y: int, *spans: tuple[str, str]) -> str:
-    """Text with styles at a place, as Textual writes it."""
+    """Returns styled text at a position, as Textual writes it."""
     return f"\x1b[{y};{x}H" + "".join(f"\x1b[{style}m{text}\x1b[0m" if style else text for text, style in spans)
 
 
@@ -84,7 +84,7 @@ def frame(*pieces: str) -> str:
 FULL = frame(*(piece(1, y, (f"row {y} of the list", STYLES[1]), (" " * 13, STYLES[2])) for y in range(1, HEIGHT + 1)))
 
 
-def test_the_same_again_is_nothing() -> None:
+def test_unchanged_content_sends_nothing() -> None:
     memory = ScreenMemory()
     # GIVEN a screen that was drawn
     assert cells_of(send(memory, FULL, HEIGHT)) == cells_of(FULL)
@@ -92,12 +92,12 @@ def test_the_same_again_is_nothing() -> None:
     assert send(memory, frame(piece(1, 2, ("row 2 of the list", STYLES[1])))) == ""
 
 
-def test_one_word_costs_one_word() -> None:
+def test_only_the_changed_word_is_sent() -> None:
     memory = ScreenMemory()
     send(memory, FULL, HEIGHT)
     # WHEN a word in a row becomes another
     sent = send(memory, frame(piece(1, 2, ("row 2 in the list", STYLES[1]), (" " * 13, STYLES[2]))))
-    # THEN that word goes over the wire, with its place and its style
+    # THEN only that word is sent, with its position and style
     assert sent == "\x1b[2;7H\x1b[38;5;253;48;5;233min\x1b[m\x1b[1;1H"
 
 
@@ -106,57 +106,57 @@ def whole(*words: str) -> str:
 
 
 @pytest.mark.parametrize("erases", [True, False])
-def test_another_page_mends_the_screen(erases: bool) -> None:
+def test_page_change_repairs_the_screen(erases: bool) -> None:
     memory, terminal = ScreenMemory(erases), Terminal()
     terminal.feed(send(memory, whole("head", "a", "b", "c"), HEIGHT))
-    # GIVEN that something has disturbed the screen unnoticed
+    # GIVEN another program has written to the screen
     terminal.feed(piece(1, 1, ("Broadcast message", "")))
     # WHEN most rows of a whole frame differ, THEN the others are sent, too
     terminal.feed(send(memory, whole("head", "x", "y", "z"), HEIGHT))
     assert terminal.cells == cells_of(whole("head", "x", "y", "z"))
 
 
-def test_a_letter_in_a_whole_frame_costs_its_word() -> None:
+def test_one_changed_letter_in_a_full_frame_sends_one_word() -> None:
     memory = ScreenMemory(erases=True)
     send(memory, whole("we", "a", "b", "c"), HEIGHT)
     assert send(memory, whole("web", "a", "b", "c"), HEIGHT) == "\x1b[1;1H\x1b[38;5;253;48;5;233mweb\x1b[m\x1b[1;1H"
 
 
-def test_a_lower_window_is_painted_anew() -> None:
+def test_shorter_window_is_repainted() -> None:
     memory = ScreenMemory(erases=True)
     send(memory, whole("a", "b", "c", "d"), HEIGHT)
     assert cells_of(send(memory, whole("a", "b", "c"), 3), WIDTH, 3) == cells_of(whole("a", "b", "c"), WIDTH, 3)
 
 
-def test_what_is_written_over_before_it_is_sent_costs_nothing() -> None:
+def test_changes_reverted_before_sending_are_not_sent() -> None:
     memory = ScreenMemory(erases=True)
     send(memory, FULL, HEIGHT)
     for data in (whole("", "", "", ""), FULL):
-        memory.note(data, HEIGHT)
+        memory.add_frame(data, HEIGHT)
     assert memory.changes() == ""
 
 
-def test_of_a_row_of_uncertain_width_only_the_last_is_sent() -> None:
+def test_row_of_uncertain_width_sends_only_its_last_version() -> None:
     memory = ScreenMemory()
     for number in range(9):
-        memory.note(frame(piece(3, 1, (f"日本 {number}", ""))))
+        memory.add_frame(frame(piece(3, 1, (f"日本 {number}", ""))))
     assert memory.changes() == "\x1b[1;3H日本 8\x1b[1;1H"
 
 
-def test_a_window_that_was_narrower_meanwhile_is_painted_anew() -> None:
+def test_temporarily_narrower_window_is_repainted() -> None:
     memory = ScreenMemory(erases=True)
     send(memory, FULL, HEIGHT)
-    memory.note(frame(*(piece(1, y + 1, ("cut", "")) for y in range(HEIGHT))), HEIGHT)
+    memory.add_frame(frame(*(piece(1, y + 1, ("cut", "")) for y in range(HEIGHT))), HEIGHT)
     assert cells_of(send(memory, FULL, HEIGHT)) == cells_of(FULL)
 
 
-def test_a_repaint_names_each_colour_once() -> None:
+def test_repaint_sets_each_colour_once() -> None:
     rows = (piece(1, y + 1, ("name".ljust(15), "38;5;253"), ("state".ljust(15), "38;5;78")) for y in range(HEIGHT))
     sent = send(ScreenMemory(erases=True), frame(*rows), HEIGHT)
     assert (sent.count("38;5;253"), sent.count("38;5;78")) == (1, 1)
 
 
-def test_after_a_stranger_wrote_everything_is_sent() -> None:
+def test_everything_is_resent_after_forget() -> None:
     memory = ScreenMemory()
     send(memory, FULL, HEIGHT)
     memory.forget()
@@ -165,19 +165,19 @@ def test_after_a_stranger_wrote_everything_is_sent() -> None:
 
 
 @pytest.mark.parametrize("text", ["日本", "e\u0301", "👩", "\x1b]8;;x\x1b\\link"])
-def test_a_line_of_uncertain_width_is_sent_as_it_is(text: str) -> None:
+def test_line_of_uncertain_width_is_sent_verbatim(text: str) -> None:
     memory = ScreenMemory()
     send(memory, FULL, HEIGHT)
     line = piece(1, 2, (f"{text} one", STYLES[1]))
-    # WHEN a character is in it that may be wider than thought, THEN the whole line goes
+    # WHEN a line has a character of uncertain width, THEN the whole line is sent
     assert line in send(memory, frame(line))
     assert send(memory, frame(line)) == ""
-    # AND what stands behind it in that line counts as unknown
+    # AND the rest of that line counts as unknown
     behind = piece(20, 2, (" " * 11, STYLES[2]))
     assert cells_of(send(memory, frame(behind))) == cells_of(behind)
 
 
-def test_a_switch_of_style_says_what_differs() -> None:
+def test_style_switch_sends_only_the_difference() -> None:
     assert switch("38;5;253;48;5;233", "38;5;75;48;5;233") == "\x1b[38;5;75m"
     assert switch("38;5;253;48;5;233", "1;38;5;253;48;5;233") == "\x1b[1m"
     assert switch("1;38;5;253", "38;5;253") == "\x1b[22m"
@@ -187,7 +187,7 @@ def test_a_switch_of_style_says_what_differs() -> None:
 
 
 def cut(x: int, y: int, spans: list[tuple[str, str]]) -> str:
-    """A piece that ends with the screen at the latest."""
+    """Returns a piece that is clipped to the screen width."""
     starts = accumulate((len(text) for text, _ in spans), initial=x - 1)
     return piece(x, y, *((text[: max(0, WIDTH - at)], style) for (text, style), at in zip(spans, starts, strict=False)))
 
@@ -202,22 +202,22 @@ whole_screens = st.tuples(
 
 
 @given(st.lists(parts_of_screen | whole_screens, min_size=1, max_size=8), st.randoms(use_true_random=False))
-def test_the_screen_is_the_same_whatever_is_drawn(frames: list[list[str]], chance: random.Random) -> None:
+def test_diffed_output_matches_full_output(frames: list[list[str]], rng: random.Random) -> None:
     # GIVEN two terminals, of which one gets everything
-    memory, all_of_it, reduced = ScreenMemory(erases=chance.random() < 0.8), Terminal(), Terminal()
-    for data in (FULL, *(FULL if chance.random() < 0.1 else frame(*drawn) for drawn in frames)):
-        all_of_it.feed(data)
-        memory.note(data, HEIGHT)
-        if chance.random() < 0.7:
-            # WHEN the other gets what is left of one frame or of several
+    memory, reference, reduced = ScreenMemory(erases=rng.random() < 0.8), Terminal(), Terminal()
+    for data in (FULL, *(FULL if rng.random() < 0.1 else frame(*drawn) for drawn in frames)):
+        reference.feed(data)
+        memory.add_frame(data, HEIGHT)
+        if rng.random() < 0.7:
+            # WHEN the other gets the diff of one or more frames
             reduced.feed(memory.changes())
             # THEN both show the same, with the cursor in the same place
-            assert reduced.cells == all_of_it.cells
-            assert (reduced.y, reduced.x) == (all_of_it.y, all_of_it.x)
+            assert reduced.cells == reference.cells
+            assert (reduced.y, reduced.x) == (reference.y, reference.x)
 
 
 @given(st.lists(st.sampled_from(STYLES), min_size=2, max_size=6))
-def test_switches_come_to_the_style(styles: list[str]) -> None:
+def test_style_switches_reach_the_target_style(styles: list[str]) -> None:
     terminal, pen = Terminal(), ""
     for style in styles:
         terminal.feed(switch(pen, style))
@@ -228,17 +228,17 @@ def test_switches_come_to_the_style(styles: list[str]) -> None:
 def test_a_word_is_sent_whole() -> None:
     memory = ScreenMemory()
     send(memory, frame(piece(1, 1, ("shop_api.1 running", STYLES[1]))))
-    # WHEN letters of two words differ, THEN whoever reads along reads words
+    # WHEN letters of two words differ, THEN the whole words are sent
     sent = send(memory, frame(piece(1, 1, ("shop_web.1 runs   ", STYLES[1]))))
     assert "shop_web.1 runs   " in sent
 
 
-def test_symbols_of_ours_are_one_cell_wide() -> None:
+def test_ui_symbols_are_one_cell_wide() -> None:
     # WHEN a line holds any symbol that the interface draws
     memory = ScreenMemory()
     symbols = "".join(symbol for symbol in ASCII if len(symbol) == 1)
     send(memory, frame(piece(1, 1, (symbols, ""), (" one", ""))))
-    # THEN a change behind it costs no more than that change
+    # THEN a change after them sends only that change
     sent = send(memory, frame(piece(1, 1, (symbols, ""), (" two", ""))))
     assert sent == f"\x1b[1;{len(symbols) + 2}Htwo\x1b[1;1H"
 

@@ -1,4 +1,4 @@
-"""Ages, times, sizes and numbers in words."""
+"""Formatting of ages, times, sizes and numbers."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ NOW = datetime(2025, 11, 24, 14, 32, 7, tzinfo=UTC).timestamp()
 
 
 @pytest.mark.parametrize(
-    ("seconds", "seen"),
+    ("seconds", "expected"),
     [
         (-5, "0s"),
         (0, "0s"),
@@ -24,21 +24,21 @@ NOW = datetime(2025, 11, 24, 14, 32, 7, tzinfo=UTC).timestamp()
         (4e8, "12y"),
     ],
 )
-def test_an_age_has_one_unit(seconds: float, seen: str) -> None:
-    assert age(NOW - seconds, NOW) == seen
+def test_an_age_has_one_unit(seconds: float, expected: str) -> None:
+    assert age(NOW - seconds, NOW) == expected
 
 
-def test_what_is_not_known_is_empty() -> None:
+def test_none_is_formatted_as_empty() -> None:
     assert (age(None, NOW), ago(None, NOW), clock(None, NOW), size(None), number(None)) == ("", "", "", "", "")
 
 
-@pytest.mark.parametrize(("seconds", "seen"), [(0.2, "just now"), (41, "41 s ago"), (1e6, "11 d ago")])
-def test_ago_is_a_sentence(seconds: float, seen: str) -> None:
-    assert ago(NOW - seconds, NOW) == seen
+@pytest.mark.parametrize(("seconds", "expected"), [(0.2, "just now"), (41, "41 s ago"), (1e6, "11 d ago")])
+def test_ago_format(seconds: float, expected: str) -> None:
+    assert ago(NOW - seconds, NOW) == expected
 
 
 @pytest.mark.parametrize(
-    ("seconds", "seen"),
+    ("seconds", "expected"),
     [
         (0, "0 s"),
         (0.3, "0.3 s"),
@@ -49,11 +49,11 @@ def test_ago_is_a_sentence(seconds: float, seen: str) -> None:
         (86400, "1 d"),
     ],
 )
-def test_a_duration_has_two_units_at_most(seconds: float, seen: str) -> None:
-    assert duration(seconds) == seen
+def test_a_duration_has_two_units_at_most(seconds: float, expected: str) -> None:
+    assert duration(seconds) == expected
 
 
-def test_a_time_says_as_much_as_it_must() -> None:
+def test_clock_adds_date_and_year_only_when_needed() -> None:
     # GIVEN today, another day, another year, and what no calendar has
     # THEN each is as short as it can be
     assert clock(NOW, NOW, UTC) == "14:32:07"
@@ -62,16 +62,16 @@ def test_a_time_says_as_much_as_it_must() -> None:
     assert clock(1e20, NOW, UTC) == "1970 Jan  1"
 
 
-def test_a_time_is_in_the_zone_it_is_asked_for() -> None:
+def test_clock_uses_the_given_time_zone() -> None:
     assert clock(NOW, NOW, timezone(timedelta(hours=2))) == "16:32:07"
 
 
 @pytest.mark.parametrize(
-    ("count", "seen"),
+    ("count", "expected"),
     [(0, "0 B"), (1023, "1,023 B"), (97 * 2**20, "97 MiB"), (1.1 * 2**30, "1.1 GiB"), (2**40 * 5000, "5,000 TiB")],
 )
-def test_sizes_are_binary(count: float, seen: str) -> None:
-    assert size(count) == seen
+def test_sizes_are_binary(count: float, expected: str) -> None:
+    assert size(count) == expected
 
 
 def test_numbers_read_well() -> None:
@@ -81,6 +81,6 @@ def test_numbers_read_well() -> None:
     assert cpu(500_000_000) == "0.50 cpu"
 
 
-def test_a_very_long_time_is_told_in_years() -> None:
+def test_long_duration_uses_years() -> None:
     assert duration(7299 * 86400 + 23 * 3600) == "19 y 364 d"
     assert duration(61 * 86400) == "61 d"

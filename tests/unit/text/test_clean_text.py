@@ -1,4 +1,4 @@
-"""The one door for text from outside."""
+"""Sanitizing of untrusted text."""
 
 from __future__ import annotations
 
@@ -40,18 +40,17 @@ ANY_TEXT = st.text(st.characters(min_codepoint=0, max_codepoint=0x10FFFF), max_s
         ("\u115f", "�"),
     ],
 )
-def test_what_a_terminal_would_obey_becomes_a_glyph(hostile: str, seen: str) -> None:
-    # WHEN hostile text is cleaned THEN a visible glyph stands for it
+def test_control_characters_become_visible_glyphs(hostile: str, seen: str) -> None:
     assert clean(hostile) == seen
 
 
 @pytest.mark.parametrize("text", ["", "webapp1", "● healthy", "…/node-exporter:v1.8.2", "grün", "日本語", "🐳", "▌◆━"])
-def test_honest_text_stays_as_it_is(text: str) -> None:
+def test_harmless_text_is_unchanged(text: str) -> None:
     # WHEN plain text, our symbols or other scripts are cleaned THEN nothing changes
     assert clean(text) == text
 
 
-def test_accents_are_kept_and_towers_of_marks_are_not() -> None:
+def test_accents_are_kept_and_stacked_marks_limited() -> None:
     # GIVEN one accent written apart, and fifty marks on one letter
     # WHEN both are cleaned
     one, tower = clean("e\u0301"), clean("e" + "\u0301" * 50 + "x")
@@ -61,15 +60,14 @@ def test_accents_are_kept_and_towers_of_marks_are_not() -> None:
     assert tower.endswith("�x")
 
 
-def test_a_mark_without_a_letter_is_shown() -> None:
-    # GIVEN a mark that would be painted over whatever stands before it
-    # WHEN it is cleaned THEN a glyph stands for it
+def test_leading_combining_mark_is_replaced() -> None:
+    # A leading mark would be drawn over the preceding cell.
     assert clean("\u0301abc") == "�abc"
 
 
 @settings(deadline=None)
 @given(ANY_TEXT)
-def test_whatever_comes_in_only_harmless_text_comes_out(text: str) -> None:
+def test_cleaned_text_is_always_printable(text: str) -> None:
     # WHEN any text is cleaned
     out = clean(text)
     # THEN nothing in it controls, hides or reorders, and it can be encoded
@@ -82,7 +80,7 @@ def test_whatever_comes_in_only_harmless_text_comes_out(text: str) -> None:
 
 @settings(deadline=None)
 @given(ANY_TEXT)
-def test_cleaning_twice_is_cleaning_once(text: str) -> None:
+def test_cleaning_is_idempotent(text: str) -> None:
     # GIVEN clean text WHEN it is cleaned again THEN it stays
     once = clean(text)
     assert clean(once) == once
@@ -91,7 +89,7 @@ def test_cleaning_twice_is_cleaning_once(text: str) -> None:
 @settings(deadline=None)
 @given(ANY_TEXT, ANY_TEXT)
 def test_widths_add_up(first: str, second: str) -> None:
-    # GIVEN two clean texts WHEN they stand beside each other THEN they take the cells of both
+    # GIVEN two clean texts WHEN they are joined THEN their widths add up
     one, two = clean(first), clean(second)
     assert width(one) + width(two) == width(one + "|" + two) - 1
 

@@ -38,7 +38,7 @@ def test_fitted_lines_take_exactly_their_cells(row: Line, cells: int, align: str
         ("no-path-at-all", 6, "l", "…t-all"),
     ],
 )
-def test_what_matters_less_is_cut(text: str, cells: int, cut: str, seen: str) -> None:
+def test_truncation_keeps_the_important_side(text: str, cells: int, cut: str, seen: str) -> None:
     # WHEN text is too long for its cells THEN the side that matters stays
     assert fit(text, cells, "l", cut) == seen  # type: ignore[call-overload]
 
@@ -61,7 +61,7 @@ def test_an_image_keeps_its_tag(image: str, cells: int, seen: str) -> None:
 def test_a_cut_line_keeps_its_styles() -> None:
     # GIVEN a line of two styles
     row: Line = (("hshar/", "muted"), ("webapp:latest", "strong"))
-    # WHEN it is cut THEN each part keeps its own, and the dots have that of what they stand for
+    # WHEN it is cut THEN each part keeps its style, and the ellipsis takes that of the text it replaces
     assert cut_line(row, 8, "r") == (("hshar/", "muted"), ("w", "strong"), ("…", "strong"))
 
 
@@ -87,13 +87,12 @@ def test_wrapping_breaks_between_words() -> None:
     assert wrap("word " + "x" * 12, 5) == ["word", "xxxxx", "xxxxx", "xx"]
 
 
-def test_wrapping_can_stop() -> None:
+def test_wrapping_respects_row_limit() -> None:
     # GIVEN text of many rows WHEN only two are wanted THEN the second says that there is more
     assert wrap("one two three four", 5, limit=2) == ["one", "two…"]
 
 
-def test_wrapped_lines_keep_styles_and_hang() -> None:
-    # GIVEN a styled line WHEN it is wrapped with an indent THEN later rows stand in and styles go on
+def test_wrapped_lines_keep_styles_and_hanging_indent() -> None:
     assert wrap_line((("label ", "muted"), ("one two", "err")), 10, indent=2) == [
         (("label ", "muted"), ("one", "err")),
         (("  ", ""), ("two", "err")),
@@ -102,6 +101,5 @@ def test_wrapped_lines_keep_styles_and_hang() -> None:
 
 @settings(deadline=None)
 @given(LINES, st.integers(0, 60))
-def test_a_line_shifted_left_loses_exactly_its_head(row: Line, cells: int) -> None:
-    # WHEN the first cells are taken away THEN so many are left as there were more
+def test_without_head_removes_exactly_that_many_cells(row: Line, cells: int) -> None:
     assert line_width(without_head(row, cells)) == max(0, line_width(row) - cells)

@@ -13,7 +13,7 @@ from tui.text.span import plain
 
 
 @pytest.mark.parametrize("symbol", sorted(ASCII))
-def test_every_symbol_is_one_cell_of_the_basic_plane_and_so_is_its_ascii(symbol: str) -> None:
+def test_symbols_and_ascii_fallbacks_are_one_cell(symbol: str) -> None:
     assert width(symbol) == 1
     assert ord(symbol) <= 0xFFFF
     assert clean(symbol) == symbol
@@ -35,20 +35,20 @@ def test_every_state_word_has_a_symbol_and_a_token(word: str) -> None:
     assert token in {"ok", "chg", "warn", "err", "off", "muted"}
 
 
-def test_healthy_is_quiet_and_trouble_is_not() -> None:
+def test_only_unhealthy_states_colour_their_label() -> None:
     assert state("healthy") == (("●", "ok"), (" ", ""), ("healthy", ""))
     assert state("failing") == (("✗", "err"), (" ", ""), ("failing", "err"))
     assert state("complete") == (("○", "off"), (" ", ""), ("complete", "muted"))
     assert plain(state("updating", "updating 3/8")) == "◐ updating 3/8"
 
 
-def test_a_word_nobody_knows_is_not_known() -> None:
+def test_unknown_state_shows_question_mark() -> None:
     assert state("hovering") == (("?", "muted"), (" ", ""), ("hovering", "muted"))
 
 
 @settings(deadline=None)
 @given(st.floats(0, 1e6), st.floats(0, 1e6), st.integers(1, 60))
-def test_a_gauge_shows_anything_used_and_anything_free(used: float, total: float, cells: int) -> None:
+def test_gauge_shows_any_used_and_any_free_share(used: float, total: float, cells: int) -> None:
     # WHEN a gauge of at least two cells is drawn
     row = plain(gauge(used, total, cells))
     # THEN it is as wide as asked, full only when it is full, empty only when nothing is used
@@ -58,7 +58,7 @@ def test_a_gauge_shows_anything_used_and_anything_free(used: float, total: float
         assert ("─" in row) == (used < total)
 
 
-def test_a_histogram_is_as_wide_as_asked_with_the_newest_right() -> None:
+def test_histogram_has_requested_width_and_is_right_aligned() -> None:
     (row,) = histogram([0, 1, 2, 4, float("nan"), 8], 8)
     assert plain(row) == "  ▁▁▂▄ █"
     assert [plain(row) for row in histogram([0, 4, 5, 8], 4, rows=2)] == ["  ▂█", "▁███"]

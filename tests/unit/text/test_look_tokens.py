@@ -1,4 +1,4 @@
-"""Tokens as styles in every depth of colour, and how the depth is found."""
+"""Style tokens at every colour depth, and detection of the depth."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ def test_every_token_has_a_colour_in_every_palette(choice: ColorMode) -> None:
     theme(choice).to_color_system().generate()
 
 
-def test_tables_know_the_tokens_and_nothing_else() -> None:
+def test_colour_tables_contain_exactly_the_tokens() -> None:
     assert set(TRUE) == set(INDEX) == TOKENS
     assert set(ANSI) <= TOKENS
 
 
 @pytest.mark.parametrize("style", ["eror", "on_nothing", "bold on"])
-def test_a_word_that_is_no_style_is_an_error(style: str) -> None:
+def test_unknown_style_is_an_error(style: str) -> None:
     with pytest.raises(KeyError):
         palette(ColorMode()).resolve(style)
 
 
 @pytest.mark.parametrize("index", sorted({index for pair in INDEX.values() for index in pair}))
 def test_256_colours_reach_the_terminal_with_their_own_index(index: int) -> None:
-    # GIVEN the colour that stands for an index on the way through Textual
+    # GIVEN the RGB colour that represents an index in Textual
     color = Color.from_rgb(*rgb_of_index(index))
     # WHEN Rich takes the nearest of 256 THEN it is that index
     assert color.downgrade(ColorSystem.EIGHT_BIT).number == index
@@ -52,15 +52,15 @@ def _contrast(one: str, two: str) -> float:
 
 
 @pytest.mark.parametrize("side", [0, 1], ids=["dark", "light"])
-def test_what_must_be_read_has_contrast(side: int) -> None:
-    # GIVEN the tokens that carry words, on what they may stand on
+def test_text_colours_have_enough_contrast(side: int) -> None:
+    # GIVEN the text tokens on each background
     for back in ("bg", "surf", "sel"):
         for token in ("text", "strong", "muted", "accent", "ok", "chg", "warn", "err"):
             # THEN each has the contrast that WCAG asks of text
             assert _contrast(TRUE[token][side], TRUE[back][side]) >= 4.5, (token, back)
 
 
-def test_later_words_win_and_attributes_add_up() -> None:
+def test_later_tokens_win_and_attributes_accumulate() -> None:
     # GIVEN a row's base and a span's own style
     style = palette(ColorMode()).resolve("muted on_sel bold err")
     # THEN the span's colour is taken, on the row's background, with all attributes
@@ -70,8 +70,8 @@ def test_later_words_win_and_attributes_add_up() -> None:
 
 
 def test_faint_text_can_be_read_on_the_cursor() -> None:
-    look = palette(ColorMode())
-    assert look.resolve("faint on_sel").color == look.resolve("muted").color
+    styles_palette = palette(ColorMode())
+    assert styles_palette.resolve("faint on_sel").color == styles_palette.resolve("muted").color
 
 
 def test_a_chip_is_white_in_both_themes() -> None:
@@ -81,8 +81,10 @@ def test_a_chip_is_white_in_both_themes() -> None:
 
 def test_without_colour_there_are_only_attributes() -> None:
     # GIVEN no colour
-    look = palette(ColorMode(Depth.MONO))
-    styles = {name: look.resolve(name) for name in ("", "err", "faint", "text on_sel", "strong on_prodbg", "ok")}
+    styles_palette = palette(ColorMode(Depth.MONO))
+    styles = {
+        name: styles_palette.resolve(name) for name in ("", "err", "faint", "text on_sel", "strong on_prodbg", "ok")
+    }
     # THEN no style has one, and what must stand out is bold, dim or reversed
     assert all(style.color is None and style.bgcolor is None for style in styles.values())
     assert styles["err"].bold
@@ -112,7 +114,7 @@ def test_with_16_colours_the_cursor_is_reversed_and_has_no_colours_of_its_own() 
         ({"TERM": "xterm-256color", "NO_COLOR": ""}, Depth.C256),
     ],
 )
-def test_the_depth_is_what_the_terminal_says(environ: dict[str, str], depth: Depth) -> None:
+def test_depth_is_detected_from_environment(environ: dict[str, str], depth: Depth) -> None:
     assert detect(environ).depth is depth
 
 
@@ -122,10 +124,10 @@ def test_options_outrank_the_environment() -> None:
 
 
 @pytest.mark.parametrize(
-    ("said", "dark"), [("15;0", True), ("0;15", False), ("15;8", True), ("0;default;7", False), ("", True)]
+    ("value", "dark"), [("15;0", True), ("0;15", False), ("15;8", True), ("0;default;7", False), ("", True)]
 )
-def test_a_light_terminal_is_known_by_colorfgbg(said: str, dark: bool) -> None:
-    assert detect({"COLORFGBG": said}).dark is dark
+def test_a_light_terminal_is_known_by_colorfgbg(value: str, dark: bool) -> None:
+    assert detect({"COLORFGBG": value}).dark is dark
 
 
 @pytest.mark.parametrize(("theme_option", "color"), [("blue", "auto"), ("auto", "many")])
@@ -134,18 +136,18 @@ def test_an_unknown_option_is_refused(theme_option: str, color: str) -> None:
         detect({}, theme_option, color)
 
 
-def test_textual_is_told_what_we_draw_with() -> None:
+def test_colour_mode_is_passed_to_textual() -> None:
     # GIVEN an environment that says no colour WHEN 256 are chosen all the same
     environ = {"NO_COLOR": "1"}
     prepare(ColorMode(Depth.C256), environ)
-    # THEN Textual is told so; and the other way round
+    # THEN Textual's variables are set to match, and likewise for no colour
     assert environ == {"TEXTUAL_COLOR_SYSTEM": "256", "TEXTUAL_FPS": "200"}
     prepare(ColorMode(Depth.MONO), environ)
     assert environ["NO_COLOR"] == "1"
 
 
 @pytest.mark.parametrize(
-    ("environ", "option", "wanted"),
+    ("environ", "option", "expected"),
     [
         ({}, "auto", False),
         ({"LANG": "C"}, "auto", False),
@@ -158,5 +160,5 @@ def test_textual_is_told_what_we_draw_with() -> None:
         ({}, "yes", True),
     ],
 )
-def test_ascii_is_drawn_where_symbols_cannot_be(environ: dict[str, str], option: str, wanted: bool) -> None:
-    assert wants_ascii(environ, option) is wanted
+def test_ascii_is_used_when_terminal_lacks_unicode(environ: dict[str, str], option: str, expected: bool) -> None:
+    assert wants_ascii(environ, option) is expected

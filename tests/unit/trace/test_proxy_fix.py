@@ -10,12 +10,12 @@ import msgspec
 
 from backends.model import Service
 from backends.trace.evaluate import report
-from tests.unit.trace.test_judge import seen
+from tests.unit.trace.test_report import evidence_for
 
 
 def test_the_fix_is_quoted_and_the_password_hidden() -> None:
     # GIVEN a service with a password in its proxy, and shell syntax in NO_PROXY
-    evidence = seen("web", "db")
+    evidence = evidence_for("web", "db")
     environment = {"HTTP_PROXY": "http://bob:hunter2@proxy:3128", "NO_PROXY": "localhost;touch marker;"}
     containers = {**evidence.view.containers}
     containers["web"] = msgspec.structs.replace(containers["web"], environment=environment)
@@ -24,6 +24,12 @@ def test_the_fix_is_quoted_and_the_password_hidden() -> None:
     record = report(replace(evidence, source=source, view=replace(evidence.view, containers=containers))).record()
     # THEN the value stays one argument, and the password is nowhere
     assert record["cause"] == "http-proxy"
-    assert shlex.split(record["mend"])[3:] == ["--env-add", "NO_PROXY=localhost;touch marker;,db", "web"]
-    assert "http://bob:***@proxy:3128" in record["sentence"]
+    assert shlex.split(record["fix"])[3:] == ["--env-add", "NO_PROXY=localhost;touch marker;,db", "web"]
+    assert "http://bob:***@proxy:3128" in record["message"]
+    # THEN the released field names still work
+    assert (record["mend"], record["mend_on"], record["sentence"]) == (
+        record["fix"],
+        record["fix_on"],
+        record["message"],
+    )
     assert "hunter2" not in json.dumps(record)

@@ -1,4 +1,4 @@
-"""The ends of a trace as people write them."""
+"""Parsing and resolving the endpoints of a trace."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tui.actions.trace_endpoints import parse_endpoint, target
 
 
 @pytest.mark.parametrize(
-    ("text", "meant"),
+    ("text", "expected"),
     [
         ("db", ("db", 0, "tcp")),
         ("db:5432", ("db", 5432, "tcp")),
@@ -21,24 +21,24 @@ from tui.actions.trace_endpoints import parse_endpoint, target
         ("shop_web.3", ("shop_web.3", 0, "tcp")),
     ],
 )
-def test_an_end_is_a_name_with_a_port(text: str, meant: tuple[str, int, str]) -> None:
-    assert parse_endpoint(text) == meant
+def test_endpoint_is_parsed_into_name_port_and_protocol(text: str, expected: tuple[str, int, str]) -> None:
+    assert parse_endpoint(text) == expected
 
 
 @pytest.mark.parametrize("text", ["", ":", "db:99999", "db:0", "db:x", "db/sctp", "a:b:c"])
-def test_what_is_no_end_is_told_in_a_sentence(text: str) -> None:
-    said = parse_endpoint(text)
-    assert isinstance(said, str)
-    assert said.endswith(".")
+def test_invalid_endpoint_returns_error_message(text: str) -> None:
+    error = parse_endpoint(text)
+    assert isinstance(error, str)
+    assert error.endswith(".")
 
 
-def test_a_name_that_nobody_has_may_be_outside() -> None:
+def test_unknown_name_may_be_external() -> None:
     # GIVEN names that are not in the swarm
     snapshot = live()
-    # THEN one with a dot and an address are outside, another one is a mistake
+    # THEN a dotted name and an address are external; any other name is an error
     assert target(snapshot, "db.example.com", 443, "tcp") == "db.example.com"
     assert target(snapshot, "192.0.2.7", 443, "tcp") == "192.0.2.7"
     with pytest.raises(LookupError, match="There is no"):
         target(snapshot, "nobody", 443, "tcp")
-    with pytest.raises(LookupError, match="Nobody publishes port 4711"):
+    with pytest.raises(LookupError, match="Port 4711 is not published"):
         target(snapshot, "", 4711, "tcp")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.traffic.swarm import NOW, read, said, swarm
+from tests.unit.traffic.swarm import NOW, flow_lines, read, swarm
 
 #: Name of the path, sockets, and the flow that they are.
 PATHS = {
@@ -15,18 +15,18 @@ PATHS = {
         """,
         "web > rr:80 task back 1/1",
     ),
-    "the called one closed first": (
+    "the server closed first": (
         "two rr.1 0000000000000000FFFF00000901000A:0050 0000000000000000FFFF00000601000A:E5A8 06",
         "web > rr:80 task back 0/1",
     ),
-    "a virtual address": (
+    "a virtual IP": (
         """
         one web.1 0601000A:9026 0201000A:0050 01
         two db.1 0000000000000000FFFF00000301000A:0050 0000000000000000FFFF00000701000A:9026 01
         """,
         "web > db:80 vip back 1/1",
     ),
-    "a virtual address, and the caller closed first": (
+    "a virtual IP, and the caller closed first": (
         "one web.1 0601000A:9026 0201000A:0050 06",
         "web > db:80 vip back 0/1",
     ),
@@ -61,7 +61,7 @@ PATHS = {
         """,
         "other > plain:80 host bridge 1/1",
     ),
-    "docker-proxy, and the called one closed first": (
+    "docker-proxy, and the server closed first": (
         """
         one - 0C8812C6:1F86 030011AC:C7EA 06
         one plain 0000000000000000FFFF0000020011AC:0050 0000000000000000FFFF0000010011AC:9096 06
@@ -92,4 +92,4 @@ PATHS = {
 @pytest.mark.parametrize("path", PATHS)
 def test_a_path_is_one_flow(path: str) -> None:
     rows, flow = PATHS[path]
-    assert said(read(rows).traffic(swarm(), NOW)) == {flow}
+    assert flow_lines(read(rows).traffic(swarm(), NOW)) == {flow}

@@ -1,4 +1,4 @@
-"""Counters become load; little of it is remembered."""
+"""Conversion of counters to load, and the bounded load history."""
 
 from __future__ import annotations
 
@@ -17,85 +17,83 @@ def report(at: float, busy: float = 0.0, gone: tuple[str, ...] = (), **changed: 
     return LoadReport(at, 2.0, 0.4, NodeCounters(busy, 4, 1000, 400, 100, 5), dict(changed), gone)
 
 
-def test_load_is_what_counters_grew_by() -> None:
+def test_load_is_the_rate_of_counter_growth() -> None:
     meter = Meter("python")
     assert (
         meter.update(report(10.0, 5.0, a=ContainerCounters(1_000_000_000, 50, 100, 200.0, 10, 20, 30, 40, 3)), 1.0)
         is None
     )
-    found = meter.update(
+    load = meter.update(
         report(12.0, 7.0, a=ContainerCounters(2_000_000_000, 95, 100, 200.0, 210, 420, 30, 1040, 4)), 3.0
     )
-    assert found is not None
-    assert found.containers == {"a": Load(50.0, 95, 100, 200.0, 100.0, 200.0, 0.0, 500.0, 4)}
-    assert (found.cpu, found.cores, found.short, found.disk_pressure) == (100.0, 4, ("a",), True)
+    assert load is not None
+    assert load.containers == {"a": Load(50.0, 95, 100, 200.0, 100.0, 200.0, 0.0, 500.0, 4)}
+    assert (load.cpu, load.cores, load.under_pressure, load.disk_pressure) == (100.0, 4, ("a",), True)
 
 
-def test_a_container_that_is_not_in_a_report_did_nothing() -> None:
+def test_container_missing_from_a_report_is_idle() -> None:
     meter = Meter("python")
     meter.update(report(1.0, a=ContainerCounters(0, 5), b=ContainerCounters(0, 5)), 1.0)
     meter.update(report(2.0, a=ContainerCounters(500_000_000, 5)), 2.0)
-    found = meter.update(report(3.0), 3.0)
-    assert found is not None
-    assert {id: (one.cpu, one.memory) for id, one in found.containers.items()} == {"a": (0.0, 5), "b": (0.0, 5)}
+    load = meter.update(report(3.0), 3.0)
+    assert load is not None
+    assert {id: (one.cpu, one.memory) for id, one in load.containers.items()} == {"a": (0.0, 5), "b": (0.0, 5)}
     gone = meter.update(report(4.0, gone=("a",)), 4.0)
     assert gone is not None
     assert set(gone.containers) == {"b"}
 
 
-def test_hidden_network_figures_are_not_known_instead_of_none() -> None:
+def test_hidden_network_metrics_are_unknown_not_zero() -> None:
     meter = Meter("python", hidden=True)
     meter.update(report(1.0, a=ContainerCounters(0, 5), b=ContainerCounters(0, 5)), 1.0)
-    found = meter.update(report(2.0, a=ContainerCounters(5, 5)), 2.0)
-    assert found is not None
-    assert {one.network < 0 for one in found.containers.values()} == {True}
-    assert total(found.containers.values()).received < 0
+    load = meter.update(report(2.0, a=ContainerCounters(5, 5)), 2.0)
+    assert load is not None
+    assert {one.network < 0 for one in load.containers.values()} == {True}
+    assert total(load.containers.values()).received < 0
     assert total([Load(received=7.0), Load(received=8.0)]).received == 15.0
 
 
-def test_a_container_that_started_anew_has_no_negative_load() -> None:
+def test_restarted_container_has_no_negative_load() -> None:
     meter = Meter("python")
     meter.update(report(1.0, a=ContainerCounters(9_000_000_000, 5, received=900)), 1.0)
-    found = meter.update(report(2.0, a=ContainerCounters(1_000_000, 5, received=3)), 2.0)
-    assert found is not None
-    assert found.containers["a"] == Load(0.0, 5)
+    load = meter.update(report(2.0, a=ContainerCounters(1_000_000, 5, received=3)), 2.0)
+    assert load is not None
+    assert load.containers["a"] == Load(0.0, 5)
 
 
-def test_waiting_for_the_cpu_limit_is_told_once_it_lasts() -> None:
-    meter, found = Meter("python"), None
+def test_sustained_cpu_throttling_is_reported() -> None:
+    meter, load = Meter("python"), None
     for at in range(1, 12):
-        found = meter.update(
-            report(float(at), a=ContainerCounters(at, 5, periods=10 * at, throttled=5 * at)), float(at)
-        )
+        load = meter.update(report(float(at), a=ContainerCounters(at, 5, periods=10 * at, throttled=5 * at)), float(at))
         if at == 2:
-            assert found is not None
-            assert found.containers["a"].throttled == 0.5
-    assert found is not None
-    assert found.short == ("a",)
+            assert load is not None
+            assert load.containers["a"].throttled == 0.5
+    assert load is not None
+    assert load.under_pressure == ("a",)
 
 
-def test_the_history_is_short_but_for_what_is_looked_at() -> None:
+def test_history_is_longer_for_pinned_containers() -> None:
     history = LoadHistory()
     history.pin(frozenset({"seen"}))
     for number in range(2 * LONG):
         at = NOW + number * STEP
         history.add("node", {"seen": Load(float(number)), "other": Load(float(number), 7, sent=3.0)}, at)
         history.add("far", {"another": Load()}, at)
-    for name, most in (("seen", LONG), ("other", SHORT)):
+    for name, length in (("seen", LONG), ("other", SHORT)):
         past = history.of(name)
-        assert len(past) == most
+        assert len(past) == length
         assert past[-1].cpu == pytest.approx(2 * LONG - 1, rel=1 / 128)
     assert history.of("other")[-1] == Load(past[-1].cpu, 7, sent=3.0)
-    # WHEN one is looked at that was not THEN what is known of it is the beginning
+    # WHEN another container is pinned THEN its history starts with the existing samples
     history.pin(frozenset({"other"}))
     history.add("node", {"seen": Load(), "other": Load(1.0), "new": Load(5.0)}, at + STEP)
     assert [one.cpu for one in history.of("other")] == [*(one.cpu for one in past), 1.0]
     assert history.of("new") == [Load(5.0)]
-    # WHEN enough others were looked at since THEN no more is kept of it than of any
+    # WHEN enough others have been pinned since THEN its history is short again
     history.pin(frozenset(map(str, range(MAX_PINNED))))
     history.add("node", {"seen": Load()}, at + 2 * STEP)
     assert len(history.of("seen")) == SHORT
-    # AND nothing of what has gone
+    # AND removed containers have no history
     assert history.of("other") == []
     history.forget("node")
     assert history.of("seen") == []
@@ -108,10 +106,10 @@ def test_the_history_of_many_containers_is_shorter() -> None:
     assert 4 <= len(history.of("1")) <= 5
 
 
-def test_a_step_of_the_history_is_always_as_long() -> None:
+def test_history_steps_have_a_fixed_length() -> None:
     history = LoadHistory()
     for names in ((), ("seen",)):
-        # GIVEN readings far apart, as nobody looks, and then often; one is on screen from then on
+        # GIVEN infrequent samples, then frequent ones once the container is on screen
         for steps, cpu in ((0, 10.0), (3, 50.0)):
             history.add("node", {"seen": Load(cpu)}, NOW + steps * STEP)
         history.pin(names)
@@ -122,15 +120,15 @@ def test_a_step_of_the_history_is_always_as_long() -> None:
         history.forget("node")
 
 
-@pytest.mark.parametrize("kept", [(), ("seen",)])
-def test_a_graph_begins_anew_with_its_container_and_loses_no_peak_to_others(kept: tuple[str, ...]) -> None:
+@pytest.mark.parametrize("pinned", [(), ("seen",)])
+def test_history_keeps_peaks_and_resets_on_restart(pinned: tuple[str, ...]) -> None:
     history = LoadHistory()
     history.add("node", {"seen": Load(8.0)}, NOW)
-    history.pin(kept)
+    history.pin(pinned)
     # WHEN another one comes within the same step
     history.add("node", {"new": Load(3.0), "seen": Load(1.0)}, NOW + 2)
     assert [one.cpu for one in history.of("seen")] == [8.0]
-    # WHEN it stands still for a while
+    # WHEN it is stopped for a while
     history.add("node", {"new": Load()}, NOW + STEP)
     history.add("node", {"new": Load(), "seen": Load(2.0)}, NOW + 2 * STEP)
     assert [one.cpu for one in history.of("seen")] == [2.0]

@@ -1,4 +1,4 @@
-"""The program as a node's login shell starts it, on this machine: what it says of itself, pace, sockets, end."""
+"""The collector program, started locally through a login shell: greeting, interval, sockets and exit."""
 
 from __future__ import annotations
 
@@ -33,16 +33,16 @@ LOCAL = "0100007F" if sys.byteorder == "little" else "7F000001"
 
 
 class Running:
-    """The program, and what it reports."""
+    """A running collector program."""
 
     def __init__(self, process: subprocess.Popen[bytes]) -> None:
         assert process.stdin is not None
         assert process.stdout is not None
         self.process, self.input, self.output = process, process.stdin, process.stdout
 
-    def want(self, **wanted: Any) -> None:
-        """Tells it what is wanted."""
-        self.input.write(encode_request(WatchRequest(**wanted)) + b"\n")
+    def want(self, **options: Any) -> None:
+        """Sends a watch request."""
+        self.input.write(encode_request(WatchRequest(**options)) + b"\n")
         self.input.flush()
 
     def next(self) -> WatcherMessage:
@@ -50,13 +50,13 @@ class Running:
         return read_report(self.output.readline())
 
     def load(self) -> LoadReport:
-        """The next figures."""
+        """Returns the next load report."""
         while not (report := self.next().load):
             pass
         return report
 
     def own(self) -> SocketChanges:
-        """What changed next in the node's own sockets."""
+        """Returns the next change of the node's own sockets."""
         while True:
             traffic = self.next().traffic
             if traffic and "" in traffic.changed:
@@ -65,7 +65,7 @@ class Running:
 
 @contextlib.contextmanager
 def started(folder: Path, shell: str = "sh", awk: str | None = None, silence: int = 60) -> Iterator[Running]:
-    """The program in a login shell that finds this Python; or no Python, but the tools of a small node and an awk."""
+    """Starts the program in a login shell that finds this Python or, given ``awk``, only basic tools and that awk."""
     tools = {"python3": sys.executable, "sh": shutil.which("sh")}
     if awk is not None:
         tools = {name: shutil.which(name) for name in TOOLS} | {"awk": shutil.which(awk)}
@@ -87,29 +87,29 @@ def started(folder: Path, shell: str = "sh", awk: str | None = None, silence: in
 
 
 def commands(session: int) -> list[str]:
-    """What the list of processes shows of a session."""
-    found = []
+    """Returns the command lines of a session's processes."""
+    lines = []
     for folder in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             if os.getsid(int(folder.name)) == session and (line := (folder / "cmdline").read_bytes()):
-                found.append(line.replace(b"\0", b" ").decode().strip())
-    return found
+                lines.append(line.replace(b"\0", b" ").decode().strip())
+    return lines
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-def test_any_login_shell_starts_it_and_one_readable_line_shows_it(tmp_path: Path, shell: str) -> None:
+def test_starts_in_any_login_shell_with_a_readable_process_title(tmp_path: Path, shell: str) -> None:
     with started(tmp_path, shell) as running:
         hello = running.next().hello
         assert hello == Hello("python", hello.cgroups if hello else 0, sys.byteorder)
         running.want(load=1)
         assert running.load().node.memory > 0
-        assert commands(running.process.pid) == ["dnet-tui reads load"]
+        assert commands(running.process.pid) == ["dnet-tui metrics"]
         running.input.close()
         assert running.process.wait(5) == 0
 
 
 @pytest.mark.parametrize("awk", [name for name in ("mawk", "gawk") if shutil.which(name)])
-def test_awk_reads_where_there_is_no_python_and_nothing_is_left_when_the_input_ends(tmp_path: Path, awk: str) -> None:
+def test_awk_fallback_works_and_exits_on_eof(tmp_path: Path, awk: str) -> None:
     with started(tmp_path, awk=awk) as running:
         hello = running.next().hello
         assert hello is not None
@@ -122,20 +122,20 @@ def test_awk_reads_where_there_is_no_python_and_nothing_is_left_when_the_input_e
         assert not commands(running.process.pid)
 
 
-def test_neither_python_nor_awk_is_said(tmp_path: Path) -> None:
+def test_missing_python_and_awk_is_reported(tmp_path: Path) -> None:
     with started(tmp_path, awk="") as running:
         assert running.next().hello == Hello("")
         assert running.process.wait(5) == 0
 
 
-def test_awk_ends_after_silence(tmp_path: Path) -> None:
+def test_awk_exits_after_the_idle_timeout(tmp_path: Path) -> None:
     with started(tmp_path, awk="awk", silence=1) as running:
         running.want(load=1)
         running.process.wait(10)
         assert not commands(running.process.pid)
 
 
-def test_the_pace_follows_what_is_wanted(tmp_path: Path) -> None:
+def test_interval_follows_the_request(tmp_path: Path) -> None:
     with started(tmp_path) as running:
         running.want(load=1000)
         assert [running.load().every, running.load().every] == [0.5, 1000]
@@ -143,13 +143,13 @@ def test_the_pace_follows_what_is_wanted(tmp_path: Path) -> None:
         assert [running.load().every, running.load().every] == [0.5, 900]
 
 
-def test_nothing_is_told_of_processes_on_another_node(tmp_path: Path) -> None:
+def test_processes_of_an_unknown_container_are_not_reported(tmp_path: Path) -> None:
     with started(tmp_path) as running:
         running.want(load=0.1, processes="a" * 12)
         assert [running.next().processes for _ in range(4)] == [None] * 4
 
 
-def test_silence_ends_it_even_when_nobody_reads_what_it_writes(tmp_path: Path) -> None:
+def test_idle_timeout_applies_even_when_output_is_blocked(tmp_path: Path) -> None:
     text = Path(program.__file__).with_name("on_node.py").read_text()
     assert "\nSILENCE = 60\n" in text
     argv = [sys.executable, "-SEc", text.replace("\nSILENCE = 60\n", "\nSILENCE = 1\n")]
@@ -160,7 +160,7 @@ def test_silence_ends_it_even_when_nobody_reads_what_it_writes(tmp_path: Path) -
         assert process.wait(10) == -signal.SIGALRM
 
 
-def test_sockets_are_told_once_and_gone_when_they_have_left_the_tables(tmp_path: Path) -> None:
+def test_sockets_are_reported_when_opened_and_when_closed(tmp_path: Path) -> None:
     with started(tmp_path) as running, socket.socket() as server, socket.socket() as resolver:
         server.bind(("127.0.0.1", 0))
         server.listen()
@@ -176,31 +176,31 @@ def test_sockets_are_told_once_and_gone_when_they_have_left_the_tables(tmp_path:
         client = socket.create_connection(server.getsockname())
         accepted, _address = server.accept()
         here = f"{LOCAL}:{client.getsockname()[1]:04X}"
-        told = told_of(running, here)
-        assert {(local, remote, state) for _tcp, local, remote, state in told.new if here in (local, remote)} == {
+        changes = next_change(running, here)
+        assert {(local, remote, state) for _tcp, local, remote, state in changes.new if here in (local, remote)} == {
             (here, port, 1),
             (port, here, 1),
         }
-        assert told.opened > first.opened
-        assert told.accepted > first.accepted
+        assert changes.opened > first.opened
+        assert changes.accepted > first.accepted
 
         client.close()
-        accepted.close()  # the client's end waits for a minute now, the server's is gone
-        told = told_of(running, here)
-        assert [each for each in told.new if here in each] == [("tcp", here, port, 6)]
-        assert [each for each in told.gone if here in each] == [("tcp", port, here)]
+        accepted.close()  # the client's socket is now in TIME_WAIT, and the server's is gone
+        changes = next_change(running, here)
+        assert [each for each in changes.new if here in each] == [("tcp", here, port, 6)]
+        assert [each for each in changes.gone if here in each] == [("tcp", port, here)]
 
 
-def told_of(running: Running, address: str) -> SocketChanges:
-    """The next report that names an address."""
+def next_change(running: Running, address: str) -> SocketChanges:
+    """Returns the next socket report that mentions an address."""
     while True:
         sockets = running.own()
         if any(address in each for each in (*sockets.new, *sockets.gone)):
             return sockets
 
 
-def begin(group: Path) -> subprocess.Popen[bytes]:
-    """A process in a control group of its own, as a container is."""
+def start_in_cgroup(group: Path) -> subprocess.Popen[bytes]:
+    """Starts a process in its own cgroup, like a container."""
     group.mkdir()
     process = subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     (group / "cgroup.procs").write_text(str(process.pid))
@@ -211,8 +211,8 @@ def begin(group: Path) -> subprocess.Popen[bytes]:
     return process
 
 
-def end(group: Path, process: subprocess.Popen[bytes]) -> None:
-    """Ends the process, and removes its group as soon as the kernel lets it go."""
+def stop_in_cgroup(group: Path, process: subprocess.Popen[bytes]) -> None:
+    """Stops the process and removes its cgroup as soon as the kernel allows."""
     process.communicate()
     while group.exists():
         with contextlib.suppress(OSError):
@@ -220,19 +220,19 @@ def end(group: Path, process: subprocess.Popen[bytes]) -> None:
 
 
 @pytest.mark.skipif(not os.access("/sys/fs/cgroup", os.W_OK), reason="only root makes control groups")
-def test_a_container_that_was_started_again_between_two_looks_is_read_anew(tmp_path: Path) -> None:
+def test_container_restarted_between_samples_is_read_again(tmp_path: Path) -> None:
     root = Path("/sys/fs/cgroup")
     name = os.urandom(32).hex()
     group = (root if (root / "cgroup.controllers").exists() else root / "cpuacct") / name
-    process = begin(group)
+    process = start_in_cgroup(group)
     try:
         with started(tmp_path) as running:
             running.want(load=1000)
             before = running.load().changed[name[:12]]
-            end(group, process)
-            process = begin(group)
+            stop_in_cgroup(group, process)
+            process = start_in_cgroup(group)
             running.want(load=900)
             after = running.load().changed[name[:12]]
             assert 0 < after.cpu != before.cpu > 0
     finally:
-        end(group, process)
+        stop_in_cgroup(group, process)

@@ -1,4 +1,4 @@
-"""Watchers of nodes: started while they are needed, and their figures put into the snapshot."""
+"""Node watchers: started on demand, with their metrics published to the snapshot."""
 
 from __future__ import annotations
 
@@ -21,28 +21,30 @@ from backends.watcher.watchers import Watchers
 
 
 class Program:
-    """A node's program that the test speaks for."""
+    """A fake collector program, driven by the test."""
 
     def __init__(self) -> None:
         self.lines: asyncio.Queue[bytes] = asyncio.Queue()
-        self.told: list[WatchRequest] = []
+        self.requests: list[WatchRequest] = []
         self.closed = False
 
-    def say(self, **report: Any) -> None:
+    def send(self, **report: Any) -> None:
         self.lines.put_nowait(msgspec.json.encode(WatcherMessage(**report)) + b"\n")
 
     async def read(self) -> bytes:
         return await self.lines.get()
 
     async def write(self, data: bytes) -> None:
-        self.told += [msgspec.json.decode(row, type=WatchRequest) for row in data.split(b"\n") if row.startswith(b"{")]
+        self.requests += [
+            msgspec.json.decode(row, type=WatchRequest) for row in data.split(b"\n") if row.startswith(b"{")
+        ]
 
     async def close(self) -> None:
         self.closed = True
 
 
 class Nodes:
-    """A cluster of one node whose engine can be asked for stats."""
+    """A cluster of one node whose engine serves stats."""
 
     def __init__(self) -> None:
         links = {
@@ -50,8 +52,8 @@ class Nodes:
             "off": Link(endpoint="", state=LinkState.UNREACHABLE),
         }
         engine = EngineInfo(id="e", memory=1000)
-        box = Container(id="a" * 64, state="running")
-        self.store = Store(Snapshot(engine=engine, links=links, containers={box.id: box}))
+        container = Container(id="a" * 64, state="running")
+        self.store = Store(Snapshot(engine=engine, links=links, containers={container.id: container}))
         self.started: dict[str, Program] = {}
         self.refuses = self.lost = self.fails = False
         self.tried = 0
@@ -84,159 +86,159 @@ async def until(met: Callable[[], object]) -> None:
             await asyncio.sleep(0.01)
 
 
-def figures(at: float, cpu: int) -> LoadReport:
+def load_report(at: float, cpu: int) -> LoadReport:
     return LoadReport(at, 2.0, 0.1, NodeCounters(at, 2, 100, 50), {"a" * 12: ContainerCounters(cpu, 9)})
 
 
-async def test_nodes_are_read_often_while_their_figures_are_on_screen() -> None:
+async def test_nodes_are_sampled_often_while_metrics_are_visible() -> None:
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
-    # THEN this node is read, and one whose engine refuses us, but not one that does not answer
+    # THEN this node and the one whose engine denies access are watched, but not the unreachable one
     assert set(nodes.started) == {"", "far"}
     program = nodes.started[""]
-    program.say(hello=Hello("python"))
-    program.say(load=figures(1.0, 0))
-    program.say(load=figures(2.0, 500_000_000))
+    program.send(hello=Hello("python"))
+    program.send(load=load_report(1.0, 0))
+    program.send(load=load_report(2.0, 500_000_000))
     await until(lambda: nodes.store.snapshot.load)
     assert nodes.store.snapshot.load[""].containers["a" * 12].cpu == 50.0
-    assert made.history.of("a" * 12)[0].cpu == 50.0
-    # WHEN nothing of it is on screen any more, THEN it reads seldom
-    made.watch(Interest())
-    await until(lambda: len(program.told) == 2)
-    assert [one.load for one in program.told] == [watchers.LOAD, watchers.SLOW]
-    await made.aclose()
+    assert pool.history.of("a" * 12)[0].cpu == 50.0
+    # WHEN no metrics are on screen any more, THEN sampling slows down
+    pool.watch(Interest())
+    await until(lambda: len(program.requests) == 2)
+    assert [one.load for one in program.requests] == [watchers.LOAD, watchers.SLOW]
+    await pool.aclose()
     assert program.closed
 
 
-async def test_a_node_that_connects_is_read_after_the_others_had_time_to(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_newly_connected_node_is_started_after_a_delay(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watchers, "_WAIT_PER_NODE", 0.1)
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     links = {"late": Link(endpoint="", state=LinkState.LIVE)}
     nodes.store.snapshot = replace(nodes.store.snapshot, links=links, nodes=dict.fromkeys(("far", "late")))
-    began = asyncio.get_running_loop().time()
+    started_at = asyncio.get_running_loop().time()
     nodes.store.notify(Changes(links=True))
-    made.watch(Interest(load=True))  # as each row does that comes under the cursor meanwhile
+    pool.watch(Interest(load=True))  # as happens on every cursor move
     await until(lambda: "late" in nodes.started)
-    assert asyncio.get_running_loop().time() - began >= 0.2
-    await made.aclose()
+    assert asyncio.get_running_loop().time() - started_at >= 0.2
+    await pool.aclose()
 
 
-async def test_figures_wait_for_keys_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_key_presses_delay_metrics_up_to_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watchers, "_KEY_DELAY", 60.0)
     monkeypatch.setattr(watchers, "_MAX_DELAY", 0.3)
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
-    began = asyncio.get_running_loop().time()
-    made.on_key()
+    started_at = asyncio.get_running_loop().time()
+    pool.on_key()
     program = nodes.started[""]
-    program.say(hello=Hello("python"))
-    program.say(load=figures(1.0, 0))
-    program.say(load=figures(2.0, 500_000_000))
+    program.send(hello=Hello("python"))
+    program.send(load=load_report(1.0, 0))
+    program.send(load=load_report(2.0, 500_000_000))
     await until(lambda: nodes.store.snapshot.load)
-    assert asyncio.get_running_loop().time() - began >= 0.3
-    await made.aclose()
+    assert asyncio.get_running_loop().time() - started_at >= 0.3
+    await pool.aclose()
 
 
-async def test_what_a_node_sends_cannot_end_the_others() -> None:
+async def test_invalid_output_of_one_node_does_not_stop_others() -> None:
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     nodes.started["far"].lines.put_nowait(b'{"load": 7}\n')
     await until(lambda: "far" in nodes.store.snapshot.load)
-    assert "not understood" in nodes.store.snapshot.load["far"].problem
+    assert "invalid response" in nodes.store.snapshot.load["far"].problem
     assert not nodes.started[""].closed
-    await made.aclose()
+    await pool.aclose()
     assert nodes.started[""].closed
 
 
-async def test_nothing_is_told_of_a_node_that_has_left() -> None:
+async def test_metrics_of_a_removed_node_are_dropped() -> None:
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     program = nodes.started["far"]
-    program.say(hello=Hello("awk"))
-    program.say(load=figures(1.0, 0))
-    program.say(load=figures(2.0, 500_000_000))
+    program.send(hello=Hello("awk"))
+    program.send(load=load_report(1.0, 0))
+    program.send(load=load_report(2.0, 500_000_000))
     await until(lambda: "far" in nodes.store.snapshot.load)
     # WHEN it leaves the swarm
     nodes.store.snapshot = replace(nodes.store.snapshot, links={})
     nodes.store.notify(Changes(links=True))
-    # THEN its last figures do not stay, nor why its connections were not read
+    # THEN its metrics and its missing-traffic reason are dropped
     await until(lambda: "far" not in nodes.store.snapshot.load)
-    assert not made.traffic.traffic(nodes.store.snapshot, 1.0).missing
-    await made.aclose()
+    assert not pool.traffic.traffic(nodes.store.snapshot, 1.0).missing
+    await pool.aclose()
 
 
-async def test_without_a_shell_docker_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_docker_stats_are_the_fallback_without_a_shell(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watchers, "_FALLBACK_PERIOD", 0.0)
     nodes = Nodes()
     nodes.refuses = True
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: nodes.store.snapshot.load.get("", NodeLoad()).containers)
-    assert nodes.store.snapshot.load[""].by == "docker"
-    # AND its figures stay while a shell is tried again
+    assert nodes.store.snapshot.load[""].collector == "docker"
+    # AND those metrics stay while the shell is retried
     tried = nodes.tried
     await until(lambda: nodes.tried > tried + 1)
     assert nodes.store.snapshot.load[""].containers
-    # WHEN it answers nothing THEN that is said
+    # WHEN all stats requests fail THEN the error is raised
     nodes.fails = True
     with pytest.raises(ApiError):
-        await anext(await made._by_docker(""))
+        await anext(await pool._by_docker(""))
     nodes.fails = False
-    # WHEN its engine is gone THEN that is no node without containers
+    # WHEN the engine disconnects THEN that is an error, not a node without containers
     nodes.lost = True
     with pytest.raises(Disconnected):
-        await anext(await made._by_docker(""))
-    await made.aclose()
+        await anext(await pool._by_docker(""))
+    await pool.aclose()
 
 
-async def test_docker_is_asked_where_a_login_shell_lets_nobody_in() -> None:
+async def test_docker_stats_are_the_fallback_for_a_nologin_shell() -> None:
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: "" in nodes.started)
     nodes.started[""].lines.put_nowait(b"This account is currently not available.\n")
     nodes.started[""].lines.put_nowait(b"")
     await until(lambda: nodes.store.snapshot.load.get("", NodeLoad()).containers)
-    assert nodes.store.snapshot.load[""].by == "docker"
-    await made.aclose()
+    assert nodes.store.snapshot.load[""].collector == "docker"
+    await pool.aclose()
 
 
-async def test_a_figure_that_nobody_understands_takes_no_other_away() -> None:
+async def test_invalid_metric_does_not_affect_other_nodes() -> None:
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     for number, program in enumerate(nodes.started.values()):
-        program.say(hello=Hello("python"))
-        program.say(load=figures(1.0, 0))
+        program.send(hello=Hello("python"))
+        program.send(load=load_report(1.0, 0))
         row = b'{"load":{"at":2,"every":2,"cost":0,"node":[1,2,3,4],"changed":{"%s":[%d,9]}}}\n'
         program.lines.put_nowait(row % (b"a" * 12, 2**70 if number else 5))
     await until(lambda: len(nodes.store.snapshot.load) == 2)
     bad, good = sorted(nodes.store.snapshot.load.values(), key=lambda one: one.at)
-    assert "not understood" in bad.problem
+    assert "invalid response" in bad.problem
     assert good.containers
-    await made.aclose()
+    await pool.aclose()
 
 
-async def test_a_node_is_read_as_soon_as_its_connection_is_back(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_watcher_restarts_as_soon_as_the_node_reconnects(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watchers, "_RETRY_DELAY", 1000.0)
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     first = nodes.started["far"]
-    first.say(hello=Hello("awk"))
+    first.send(hello=Hello("awk"))
     first.lines.put_nowait(b"")
     await until(lambda: "far" in nodes.store.snapshot.load)
     # WHEN its connection changes
@@ -244,30 +246,30 @@ async def test_a_node_is_read_as_soon_as_its_connection_is_back(monkeypatch: pyt
     nodes.store.snapshot = replace(nodes.store.snapshot, links=links)
     nodes.store.notify(Changes(links=True))
     await until(lambda: nodes.started["far"] is not first)
-    # AND it is told where its engine keeps its files
+    # AND it is sent the engine's data root
     engines = {"far": EngineInfo(id="f", root_dir="/data")}
     nodes.store.snapshot = replace(nodes.store.snapshot, engines=engines)
-    made.watch(Interest())
-    await until(lambda: nodes.started["far"].told and nodes.started["far"].told[-1].folder == "/data")
-    await made.aclose()
+    pool.watch(Interest())
+    await until(lambda: nodes.started["far"].requests and nodes.started["far"].requests[-1].folder == "/data")
+    await pool.aclose()
 
 
-async def test_a_program_that_hangs_is_started_again_and_its_old_figures_go(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_hanging_program_is_restarted_and_its_metrics_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watchers, "_TIMEOUT", 0.3)
     monkeypatch.setattr(watchers, "_RETRY_DELAY", 0.01)
     monkeypatch.setattr(watchers, "LOAD", 0.01)
     nodes = Nodes()
-    made = nodes.watchers()
-    made.watch(Interest(load=True))
+    pool = nodes.watchers()
+    pool.watch(Interest(load=True))
     await until(lambda: "" in nodes.started)
     first = nodes.started[""]
-    first.say(hello=Hello("python"))
-    first.say(load=msgspec.structs.replace(figures(1.0, 0), every=0.01))
-    first.say(load=msgspec.structs.replace(figures(2.0, 5), every=0.01))
+    first.send(hello=Hello("python"))
+    first.send(load=msgspec.structs.replace(load_report(1.0, 0), every=0.01))
+    first.send(load=msgspec.structs.replace(load_report(2.0, 5), every=0.01))
     await until(lambda: nodes.store.snapshot.load.get("", NodeLoad()).containers)
     # WHEN nothing comes any more
     await until(lambda: nodes.started[""] is not first)
     await until(lambda: nodes.store.snapshot.load[""].problem)
-    assert "does not answer" in nodes.store.snapshot.load[""].problem
+    assert "stopped responding" in nodes.store.snapshot.load[""].problem
     assert not nodes.store.snapshot.load[""].containers
-    await made.aclose()
+    await pool.aclose()

@@ -81,13 +81,13 @@ def mode_footer(
     without: frozenset[str] = frozenset(),
     leave: str = "back",
 ) -> Line:
-    """Renders the footer of a page that handles its own keys: the keys of its active modes, then help and back.
+    """Renders the footer of a page with its own key bindings, such as a form: those keys, then help and back.
 
     Shows at most eight hints, with short labels if space is tight. ``labels`` overrides action titles, ``without``
-    hides actions, and ``leave`` labels the back key (empty if a mode binds that key).
+    hides actions, and ``leave`` is the label of the back key (empty if the page binds that key itself).
     """
     groups: dict[str, list[ActionSpec]] = {}
-    for action in sorted(keymap.own.of(modes), key=lambda action: action.footer):
+    for action in sorted(keymap.mode_keys.of(modes), key=lambda action: action.footer):
         if action.footer and action.id not in without and availability(action, context) is True:
             groups.setdefault(action.shared or action.id, []).append(action)
     ends = [(_usable_key(keymap, "help", typed), "keys" if typed else "help")]
@@ -114,7 +114,7 @@ def _pair(members: Sequence[ActionSpec], labels: Mapping[str, str], short: bool)
 
 
 def _usable_key(keymap: Keymap, action_id: str, typed: bool) -> str:
-    """Returns the action's first usable key; printable characters are not usable in text input."""
+    """Returns the action's first key, skipping printable characters if ``typed`` (text input is active)."""
     action = keymap.by_id(action_id)
     keys = [key for key in action.keys if not (typed and is_typed(key))] if action is not None else []
     return display(keys[0]) if keys else ""

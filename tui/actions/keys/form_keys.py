@@ -7,13 +7,13 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
 def _is_edit_form(context: ActionContext) -> Applies:
-    """Returns whether the current form edits an existing object; always true in help, which has no form."""
+    """Returns ``True`` unless the open form creates a new object; in that case, why the action is unavailable."""
     name = context.location.argument
     if context.location.view != "form" or not name:
         return True
     from tui.forms.registry import form
 
-    return True if form(name).edits else "this form makes something new"
+    return True if form(name).edits else "only available when editing"
 
 
 _LIST, _FIND = "choose", "choose"
@@ -28,12 +28,12 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     ),
     mode_action("form", "section-before", "previous section", "Shows the previous section.", "f3"),
     mode_action("form", "find", "find a field", "Finds a field by its name, flag or help.", "ctrl+f"),
-    mode_action("form", "values", "values", "Lists the values that the field may have.", "ctrl+space"),
+    mode_action("form", "values", "values", "Lists the possible values of the field.", "ctrl+space"),
     mode_action(
         "form",
         "offer",
-        "take suggestion",
-        "Takes the value suggested below the field: a free port, a name, a subnet.",
+        "use suggestion",
+        "Uses the value suggested below the field: a free port, a name, a subnet.",
         "ctrl+o",
         short="suggestion",
         footer=3,
@@ -45,7 +45,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         "form",
         "send",
         "send",
-        "Sends the form: creates or updates the object.",
+        "Submits the form: creates or updates the object.",
         "ctrl+s",
         footer=5,
         changes=True,
@@ -54,7 +54,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         "form",
         "editor",
         "open editor",
-        "Opens the text of the form in your own editor: $VISUAL, $EDITOR, else vi or nano.",
+        "Opens the text of the form in your editor: $VISUAL, $EDITOR, else vi or nano.",
         "ctrl+x",
     ),
     mode_action("form", "copy", "copy", "Copies the docker command of the form. Works over SSH.", "ctrl+y"),
@@ -63,17 +63,17 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         "form",
         "as-read",
         "reset field",
-        "Resets the field; once more, undoes the last filling of all fields.",
+        "Resets the field; press again to undo a pasted command or form reset.",
         "ctrl+z",
     ),
     mode_action("form", "changed", "only changed", "Shows only changed fields, or all.", "ctrl+t", when=_is_edit_form),
     mode_action("form", "anew", "reset form", "Resets the form.", "ctrl+n"),
-    mode_action("form", "read", "refresh", "Reads again what the form needs to know.", "ctrl+r"),
+    mode_action("form", "read", "refresh", "Reloads the data that the form uses.", "ctrl+r"),
     mode_action(
         "form",
         "about",
-        "about this field",
-        "Shows or hides docker's help on the field.",
+        "field help",
+        "Shows or hides docker's help for the field.",
         "f1",
         short="about",
         footer=6,
@@ -82,21 +82,21 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
         "form",
         "beside",
         "checks",
-        "Shows the checks against the cluster in place of the fields; a wide screen shows both.",
+        "Shows the cluster checks instead of the fields; a wide screen shows both.",
         "f2",
         short="checks",
         footer=7,
     ),
-    mode_action("form", "side-down", "scroll down", "Scrolls the text beside the fields, or the fields.", "pagedown"),
+    mode_action("form", "side-down", "scroll down", "Scrolls the side panel, or the fields.", "pagedown"),
     mode_action("form", "side-up", "scroll up", "Scrolls up.", "pageup"),
     mode_action("form.checks", "checks-close", "fields", "Goes from the checks back to the fields.", "escape"),
     mode_action("form.list", "list-down", "next", "Selects the next value.", "down", shared=_LIST),
-    mode_action("form.list", "list-up", "before", "Selects the previous one.", "up", shared=_LIST),
-    mode_action("form.chosen", "list-take", "take it", "Takes the selected value.", "tab", "enter"),
-    mode_action("form.list", "list-close", "close it", "Closes the list; the typed text stays.", "escape"),
-    mode_action("form.about", "about-close", "close it", "Hides the help on the field.", "escape"),
-    mode_action("form.find", "find-down", "next", "Selects the next field found.", "down", shared=_FIND, footer=1),
-    mode_action("form.find", "find-up", "before", "Selects the previous one.", "up", shared=_FIND, footer=1),
-    mode_action("form.find", "find-go", "goes there", "Goes to the field.", "enter", "tab", footer=2),
-    mode_action("form.find", "find-close", "closes", "Closes the search.", "escape", footer=3),
+    mode_action("form.list", "list-up", "previous", "Selects the previous one.", "up", shared=_LIST),
+    mode_action("form.chosen", "list-take", "accept", "Accepts the selected value.", "tab", "enter"),
+    mode_action("form.list", "list-close", "close", "Closes the list; the typed text stays.", "escape"),
+    mode_action("form.about", "about-close", "close", "Hides the field help.", "escape"),
+    mode_action("form.find", "find-down", "next", "Selects the next matching field.", "down", shared=_FIND, footer=1),
+    mode_action("form.find", "find-up", "previous", "Selects the previous one.", "up", shared=_FIND, footer=1),
+    mode_action("form.find", "find-go", "go to field", "Goes to the field.", "enter", "tab", footer=2),
+    mode_action("form.find", "find-close", "close", "Closes the search.", "escape", footer=3),
 )

@@ -31,7 +31,7 @@ def help_page(
     search: str = "",
     ascii: bool = False,
 ) -> tuple[Line, ...]:
-    """Renders help for the location it was opened from, at most ``width`` cells wide.
+    """Renders the help page for the view in ``context``, at most ``width`` cells wide.
 
     ``search`` keeps only the rows that contain all of its words, and shows their full help text.
     """
@@ -39,7 +39,7 @@ def help_page(
     groups = help_groups(keymap, context, kind=kind, ascii=ascii, fold=not words)
     if words:
         return _search_results(groups, words, width)
-    note = " is focused, so its keys come first. Dimmed ones do not apply now, and say why."
+    note = " is focused, so its keys come first. Dimmed keys are unavailable and show why."
     head = wrap_line(((title(context.location.view), "bold"), (note, "muted")), width)
     count = max(1, min(4, (width + _GAP) // (_COLUMN + _GAP)))
     column = (width - _GAP * (count - 1)) // count
@@ -86,7 +86,7 @@ def _lines(row: HelpRow, text: str, width: int, key_width: int) -> list[Line]:
 
 
 def _spread(blocks: Sequence[list[Line]], count: int) -> list[list[Line]]:
-    """Distributes the blocks over ``count`` columns in order, balancing the column heights."""
+    """Distributes the help sections over ``count`` columns in order, balancing the column heights."""
     lowest = max(len(block) for block in blocks)
     highest = sum(len(block) + 1 for block in blocks)
     while lowest < highest:
@@ -124,7 +124,7 @@ def _search_results(groups: Sequence[HelpGroup], words: Sequence[str], width: in
     if rows:
         return tuple(rows)
     none: Line = (("No key or text matches.", "bold"),)
-    return (none, (("esc", "strong bold"), (" shows all again", "muted")))
+    return (none, (("esc", "strong bold"), (" clears the search", "muted")))
 
 
 def _matches(group: HelpGroup, row: HelpRow, words: Sequence[str]) -> bool:

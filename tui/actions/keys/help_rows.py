@@ -18,9 +18,9 @@ from tui.look.symbols import SYMBOLS
 LEGEND: tuple[tuple[str, str, str], ...] = (
     ("ok", "ok", "running, healthy, ready"),
     ("changing", "chg", "changing: starting, updating"),
-    ("look", "warn", "look: pending, filling, stale"),
+    ("look", "warn", "warning: pending, filling, stale"),
     ("fail", "err", "failed, down, refused"),
-    ("ended", "off", "ended as intended, or absent"),
+    ("ended", "off", "stopped normally, or absent"),
     ("drained", "off", "drained"),
     ("paused", "warn", "paused"),
     ("unknown", "off", "unknown"),
@@ -29,23 +29,23 @@ LEGEND: tuple[tuple[str, str, str], ...] = (
 )
 
 #: A shell receives every key. These are not actions, so they are listed here.
-SHELL_KEYS: tuple[tuple[str, str], ...] = (("^]", "leaves it; exit and ^d end the shell"),)
+SHELL_KEYS: tuple[tuple[str, str], ...] = (("^]", "detach; exit or ^d ends it"),)
 
 #: Readline-style editing keys, which are not actions either.
 TYPING_KEYS: tuple[tuple[str, str], ...] = (
     ("← → home end", "move; with ctrl by word"),
-    ("^u ^k ^w", "cut to the start, to the end, a word"),
-    ("← → space", "next choice, where there are few"),
+    ("^u ^k ^w", "delete to start, to end, a word"),
+    ("← → space", "cycle through a short list of choices"),
 )
 
 #: Actions that share one row: their IDs and the combined label. Keys are shown in the order of the IDs.
-FOLDS: tuple[tuple[tuple[str, ...], str], ...] = (
+SHARED_ROWS: tuple[tuple[tuple[str, ...], str], ...] = (
     (("move.down", "move.up"), "move"),
     (("move.first", "move.last"), "first, last"),
-    (("move.page-down", "move.page-up"), "a screen down, up"),
+    (("move.page-down", "move.page-up"), "page down, up"),
     (("move.left", "move.right"), "columns left, right"),
     (("history.back", "history.forward"), "view history"),
-    (("page.next", "page.previous"), "next, previous hit"),
+    (("page.next", "page.previous"), "next, previous match"),
     (("pane.next", "pane.previous"), "next, previous pane"),
     (("form.next", "form.previous"), "next, previous field"),
     (("form.down", "form.up"), "down, up"),
@@ -62,7 +62,7 @@ _MAX_KEYS = 4
 
 @dataclass(frozen=True, slots=True)
 class HelpRow:
-    """Row of the help page: what to press or type, what it does, and whether it applies."""
+    """A row of the help page: the key or command, its description, and whether it is available."""
 
     key: str
     text: str
@@ -77,7 +77,7 @@ class HelpRow:
 
 @dataclass(frozen=True, slots=True)
 class HelpGroup:
-    """Rows under a heading."""
+    """A section of the help page: a heading and its rows."""
 
     title: str
     rows: tuple[HelpRow, ...]
@@ -91,9 +91,9 @@ def help_groups(
     ascii: bool = False,
     fold: bool = True,
 ) -> tuple[HelpGroup, ...]:
-    """Returns all groups for the location in ``context``, the focused view's own first.
+    """Returns all help groups for the location in ``context``, starting with those of the focused view.
 
-    ``fold`` lets related actions share a row.
+    With ``fold``, related actions share a row.
     """
     view = context.location.view
     visible = _unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))
@@ -106,14 +106,14 @@ def help_groups(
         groups.append(HelpGroup("Filter", tuple(HelpRow(example, meaning) for example, meaning in EXAMPLES)))
         groups.append(HelpGroup("Shell", tuple(HelpRow(key, text) for key, text in SHELL_KEYS)))
     signs = tuple(HelpRow(SYMBOLS[name][ascii], text, style=style) for name, style, text in LEGEND)
-    groups.append(HelpGroup("Signs", signs))
+    groups.append(HelpGroup("Symbols", signs))
     return tuple(group for group in groups if group.rows)
 
 
 def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup]:
-    """Builds a group for each heading of the page's modes."""
+    """Builds the help sections for a page's own key bindings, such as those of a form or of its dropdown list."""
     by_heading: dict[str, list[ActionSpec]] = {}
-    actions = keymap.own.of_view(context.location.view)
+    actions = keymap.mode_keys.of_view(context.location.view)
     for action in actions:
         by_heading.setdefault(MODES[action.mode].title, []).append(action)
     groups = [HelpGroup(heading, _rows(members, context, fold)) for heading, members in by_heading.items()]
@@ -123,11 +123,11 @@ def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup
 
 
 def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
-    """Returns the actions without the keys that the view's page handles itself."""
+    """Returns ``actions`` with any keys removed that the page ``view`` intercepts for its own use."""
     if view in INPUT_ONLY_VIEWS:
-        kept = [action for action in actions if action.id in GLOBAL_ACTIONS or action.id == "back"]
-        return [replace(action, keys=tuple(key for key in action.keys if not is_typed(key))) for action in kept]
-    taken = {normalize_key(key) for own in keymap.own.of_view(view) if MODES[own.mode].hides for key in own.keys}
+        active = [action for action in actions if action.id in GLOBAL_ACTIONS or action.id == "back"]
+        return [replace(action, keys=tuple(key for key in action.keys if not is_typed(key))) for action in active]
+    taken = {normalize_key(key) for own in keymap.mode_keys.of_view(view) if MODES[own.mode].hides for key in own.keys}
     visible = []
     for action in actions:
         keys = tuple(key for key in action.keys if normalize_key(key) not in taken)
@@ -147,7 +147,7 @@ def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> 
     for action in rest:
         if action.id in done:
             continue
-        members, text = _fold_of(action, rest)
+        members, text = _shared_row_of(action, rest)
         done |= {member.id for member in members}
         if len(members) > 1:
             rows.append(HelpRow(_keys(members), text))
@@ -156,8 +156,8 @@ def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> 
     return tuple(rows)
 
 
-def _fold_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[ActionSpec], str]:
-    """Returns the actions that share a row with ``action``, and the row's label."""
+def _shared_row_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[ActionSpec], str]:
+    """Returns the actions that share one help row with ``action``, such as up and down, and that row's label."""
     if action.id.startswith("view.") and action.keys and action.keys[0] in "123456789":
         views = [one for one in actions if one.id.startswith("view.") and one.keys and one.keys[0] in "123456789"]
         return views, f"{views[0].title} … {views[-1].title}"
@@ -168,14 +168,17 @@ def _fold_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[list[Ac
     together = [one for one in actions if one.shared and one.shared == action.shared and one.mode == action.mode]
     if len(together) > _MAX_KEYS:
         return together, action.shared
-    for ids, text in FOLDS:
+    for ids, text in SHARED_ROWS:
         if action.id in ids:
             return [one for one in actions if one.id in ids], text
     return [action], action.title
 
 
 def _keys(members: Sequence[ActionSpec]) -> str:
-    """Formats the keys of a shared row: all first keys, then the second ones (``j k ↓ ↑``), or a range (``1 … 9``)."""
+    """Formats the keys of several actions that share one help row.
+
+    Lists each action's primary key and then the secondary keys (``j k ↓ ↑``), or shows a range (``1 … 9``).
+    """
     if len(members) > _MAX_KEYS:
         if members[0].id.startswith("sort."):
             return "shift+…"
@@ -186,7 +189,7 @@ def _keys(members: Sequence[ActionSpec]) -> str:
 
 
 def _is_redundant_verb(action: ActionSpec) -> bool:
-    """Returns whether the action is a keyless view or ``:sort``, which other listed keys already cover."""
+    """Returns whether help can omit a keyless action: ``:sort`` and the commands that only open a view."""
     return not action.keys and (action.id.startswith("view.") or action.id == "sort.by")
 
 

@@ -31,7 +31,7 @@ class KeyConflict(Struct, frozen=True):
     """Two actions bound to the same key in one view, or an unusable key."""
 
     where: str
-    """Name of the offending setting, or the ID of the second action."""
+    """Name of the config setting that causes the conflict or, if both keys are defaults, the second action's ID."""
     text: str
 
 
@@ -45,7 +45,7 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
         return context.no_target_reason
     other = next((target for target in targets if target.kind not in action.kinds), None)
     if other is not None:
-        return f"not for a {other.kind.value}"
+        return f"not available for a {other.kind.value}"
     if len(targets) > 1 and not action.several:
         return f"for one {targets[0].kind.value} at a time; {len(targets)} are marked"
     if action.changes and context.ui.readonly:
@@ -61,7 +61,11 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
 
 
 def shown_in(action: ActionSpec, view: str) -> bool:
-    """Returns whether an action belongs to a view: it lists that view or none, and the view has rows of its kinds."""
+    """Returns whether an action belongs to a view.
+
+    This requires that ``action.views`` is empty or contains the view, and that the view lists objects of the action's
+    kinds.
+    """
     if action.views and view not in action.views:
         return False
     spec = VIEWS.get(view)
@@ -69,7 +73,7 @@ def shown_in(action: ActionSpec, view: str) -> bool:
 
 
 class Keymap:
-    """Keys of all actions, resolved for a view. Immutable once built."""
+    """Maps keys to actions in each view, after applying a preset and the user's bindings. Immutable once built."""
 
     def __init__(
         self,
@@ -90,13 +94,13 @@ class Keymap:
         bindings = {**PRESETS[self.preset], **(overrides or {})}
         if preset not in PRESETS:
             self.clashes.append(
-                KeyConflict("preset", f"There is no keymap {preset}; the keymaps are {', '.join(PRESETS)}.")
+                KeyConflict("preset", f"Unknown keymap {preset}; the keymaps are {', '.join(PRESETS)}.")
             )
         self.actions, conflicts = _apply_bindings(defaults, bindings)
         self.clashes += conflicts
         self._views: dict[str, dict[str, tuple[ActionSpec, ...]]] = {}
-        self.own = ModeKeys(self.actions)
-        """Mode keys, which pages handle first."""
+        self.mode_keys = ModeKeys(self.actions)
+        """Key bindings of pages such as forms, which take precedence over the application's keys."""
         self._global_keys = {
             normalize_key(key) for a in self.actions if a.id in GLOBAL_ACTIONS for key in a.keys if not is_typed(key)
         }
@@ -124,7 +128,7 @@ class Keymap:
         return candidates[0] if candidates and kind is None else None
 
     def unbound_hint(self, key: str, *, view: str, kind: Kind | None = None) -> str:
-        """Explains briefly why a key does nothing here: where it does work, or which docker command to use instead."""
+        """Returns a hint for a key that is unbound in this view: where it does work, or which docker command to use."""
         groups, sorts = dict[str, list[ActionSpec]](), False
         for action in self.actions:
             if action.mode or normalize_key(key) not in map(normalize_key, action.keys):
@@ -139,8 +143,10 @@ class Keymap:
                 head, _, tail = action.id.rpartition(".")
                 groups.setdefault(head if tail in _NOUNS else tail, []).append(action)
         if not groups:
+            if key == "q":
+                return self.quit_hint()
             if sorts:
-                return f"{display(key)} sorts other lists; {self.key('sort.next')} goes through the columns here"
+                return f"{display(key)} sorts other lists; {self.key('sort.next')} cycles the sort column here"
             return f"{display(key)} does nothing here; {self.key('help')} lists the keys"
         largest = max(map(len, groups.values()))
         hint = "; ".join(
@@ -148,8 +154,15 @@ class Keymap:
         )
         if len(hint) < _MAX_HINT_WIDTH:
             return hint
-        kinds = {one for found in groups.values() for action in found for one in action.kinds}
+        kinds = {one for group in groups.values() for action in group for one in action.kinds}
         return f"{display(key)}: only for {listing([f'{one.value}s' for one in Kind if one in kinds], 6)}"
+
+    def quit_hint(self, *, typing: bool = False) -> str:
+        """Returns a hint on how to quit. While ``typing``, omits the keys that would be entered as text."""
+        action = self.by_id("quit")
+        keys = [display(key) for key in (action.keys if action else ()) if not (typing and is_typed(key))]
+        options = keys[:1] if typing else [":q", *keys[:1]]
+        return f"{' or '.join(options)} quits" if options else "esc, then :q quits"
 
     def actions_in(self, *, view: str, kind: Kind | None = None, pane: str = "list") -> tuple[ActionSpec, ...]:
         """Returns the actions for a view and pane in registry order; with ``kind`` ``None``, those of any kind."""
@@ -170,7 +183,6 @@ class Keymap:
         return ""
 
     def by_id(self, action_id: str) -> ActionSpec | None:
-        """Returns the action with that ID, with its current keys."""
         return next((action for action in self.actions if action.id == action_id), None)
 
     def _bindings(self, view: str) -> dict[str, tuple[ActionSpec, ...]]:
@@ -191,19 +203,19 @@ class Keymap:
 
 
 def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: Kind | None) -> str:
-    """Says which kinds or lists a group of actions is for, given that it does not apply to ``kind``."""
-    what = min((action.title for action in actions), key=len)
-    if not all(what in action.title for action in actions):
-        what = display(key)
+    """Returns the hint shown when ``key`` does nothing on this row, such as ``scale: only for services``."""
+    label = min((action.title for action in actions), key=len)
+    if not all(label in action.title for action in actions):
+        label = display(key)
     if typed := _docker_equivalent(name, kind):
-        return f"{what}: no key does that here; :{typed} does"
+        return f"{label}: no key for that here; use :{typed}"
     kinds = frozenset[Kind]().union(*(action.kinds for action in actions))
     if kinds and kind not in kinds:
         if len(kinds) > _MAX_KINDS:
-            return f"{what}: not for {f'{kind.value}s' if kind is not None else 'what is listed here'}"
-        return f"{what}: only for {listing([f'{one.value}s' for one in Kind if one in kinds])}"
+            return f"{label}: not for {f'{kind.value}s' if kind is not None else 'these rows'}"
+        return f"{label}: only for {listing([f'{one.value}s' for one in Kind if one in kinds])}"
     views = frozenset[str]().union(*(action.views for action in actions))
-    return f"{what}: only in {listing([title(one) for one in VIEWS if one in views & LIST_IDS])}"
+    return f"{label}: only in {listing([title(one) for one in VIEWS if one in views & LIST_IDS])}"
 
 
 def _docker_equivalent(name: str, kind: Kind | None) -> str:
@@ -227,7 +239,7 @@ def _apply_bindings(
         members = exact or frozenset(action.id for action in defaults if action.id.startswith(f"{name}."))
         if not members:
             near = nearest(name, (action.id for action in defaults))
-            problems.append(KeyConflict(name, f"There is no action {name}.{near}"))
+            problems.append(KeyConflict(name, f"Unknown action {name}.{near}"))
             continue
         try:
             requested[name] = (tuple(dict.fromkeys(parse_key(key) for key in written)), members)
@@ -254,7 +266,7 @@ def _apply_bindings(
 
 
 def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, object]) -> tuple[ActionSpec, ...]:
-    """Removes default keys from low-priority actions where they conflict with the user's bindings."""
+    """Unbinds the default key of a ``low_priority`` action if the user has bound that key to another action."""
     lost = {
         (later.id, key)
         for one, two, key, _ in _pairs(actions)
@@ -268,16 +280,22 @@ def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, 
 
 
 def _mode_key_error(keys: Sequence[str], actions: Sequence[ActionSpec]) -> str:
-    """Returns why one of the keys cannot be used in the mode of one of the actions; empty if all can."""
+    """Returns why ``keys`` cannot be bound to a form's or dialog's ``actions``; empty if they can.
+
+    For example, a letter cannot be bound where it would be typed as text.
+    """
     for action in actions:
         mode = MODES.get(action.mode)
         if mode is None:
             continue
         for key in keys:
             if mode.typed and is_typed(key):
-                return f"{display(key)} is typed in {title(mode.view)}: {action.title} needs a key like ^x, F8 or tab."
+                return (
+                    f"{display(key)} is text input in {title(mode.view)}: {action.title} needs a key like ^x, "
+                    "F8 or tab."
+                )
             if key in mode.reserved:
-                return f"{display(key)} moves between the buttons there, or leaves: {action.title} needs another key."
+                return f"{display(key)} switches buttons or closes that dialog: {action.title} needs another key."
     return ""
 
 
@@ -288,13 +306,16 @@ def _blame(
     view: str,
     requested: Mapping[str, tuple[tuple[str, ...], frozenset[str]]],
 ) -> KeyConflict:
-    """Attributes a conflict to the later of two settings, or to neither if both keys are defaults."""
+    """Builds the ``KeyConflict`` for two actions that share ``key``, naming the config setting that caused it.
+
+    If both were rebound, the later setting is named; if neither was, the second action's ID is used.
+    """
     for name in reversed(tuple(requested)):
         members = requested[name][1]
         for mine, other in ((first, second), (second, first)):
             if mine.id in members:
                 return KeyConflict(name, f"{display(key)} is taken by {other.title} in {title(view)}.")
-    return KeyConflict(second.id, f"{display(key)} is {first.title} and {second.title} in {title(view)}.")
+    return KeyConflict(second.id, f"{display(key)} is bound to both {first.title} and {second.title} in {title(view)}.")
 
 
 def clashes(actions: Iterable[ActionSpec]) -> list[KeyConflict]:
@@ -328,9 +349,10 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
 
 
 def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
-    """Returns the view in which a mode action conflicts with another action; empty if there is none.
+    """Returns the view in which two actions would compete for a shared key; empty if there is none.
 
-    Mode keys shadow all others, except the global actions, and "back" unless the mode is an overlay.
+    At least one of the actions must belong to a ``KeyMode``, a page state with its own keys. A mode's keys override all
+    other keys except those of the global actions. They override "back" only if the mode is an overlay.
     """
     if first.mode and second.mode:
         return MODES[first.mode].view if modes_overlap(first.mode, second.mode) else ""
@@ -339,9 +361,10 @@ def _shared_mode(first: ActionSpec, second: ActionSpec) -> str:
     return mode.view if through else ""
 
 
-def _same_operation(one: str, two: str) -> bool:
-    """Returns whether two IDs are one operation to the user, like ``open.node`` and ``open.service``, or
-    ``service.restart`` and ``container.restart``.
+def _same_operation(first_id: str, second_id: str) -> bool:
+    """Returns whether two action IDs are the same operation on different kinds.
+
+    Examples: ``open.node`` and ``open.service``, or ``service.restart`` and ``container.restart``.
     """
-    first, second = one.split("."), two.split(".")
+    first, second = first_id.split("."), second_id.split(".")
     return first[0] == second[0] or (len(first) > 1 and len(second) > 1 and first[-1] == second[-1])

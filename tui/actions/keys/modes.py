@@ -1,8 +1,9 @@
-"""Mode keys, which a page handles first: in text input, in the list of machines, on the secrets pages.
+"""Key bindings that apply only while a page is in a certain state (a *mode*), and override the application's keys.
 
-They are ordinary actions with a *mode* (a state of the page), declared in the ``*_keys`` modules next to this one. A
-page lists its active modes in ``Page.modes``, most specific first, and implements each action by ID. The keymap,
-footer, help, palette, ``docs/keys.md`` and ``[keys]`` treat them like any other action.
+They are used in text input, in the list of machines and on the secrets pages. They are ordinary actions, declared in
+the ``*_keys`` modules next to this one. A page lists its active modes in ``Page.modes``, most specific first, and
+implements each action by ID. The keymap, footer, help, palette, ``docs/keys.md`` and ``[keys]`` treat them like any
+other action.
 """
 
 from __future__ import annotations
@@ -18,7 +19,10 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
 
 class KeyMode(Struct, frozen=True, kw_only=True):
-    """State of a page with its own keys. The part of the ID before a dot names a parent mode that is also active."""
+    """A page state with its own key bindings, such as a form with an open dropdown list.
+
+    In a dotted ID such as ``form.list``, the prefix is the ID of a parent mode that is also active.
+    """
 
     id: str
     view: str
@@ -27,9 +31,9 @@ class KeyMode(Struct, frozen=True, kw_only=True):
     typed: bool = True
     """Whether printable characters are text input, and so cannot be bound."""
     overlay: bool = False
-    """Whether it temporarily covers the other modes, like an open list, and shadows their keys."""
+    """Whether the mode temporarily shadows the keys of the other modes, as an open dropdown list does."""
     hides: bool = False
-    """Whether its keys shadow the application's keys, even outside text input."""
+    """Whether this mode's keys take precedence over the application's keys, even outside text input."""
     reserved: frozenset[str] = frozenset()
     """Keys that the enclosing widget uses itself."""
 
@@ -40,24 +44,24 @@ MODES = MappingProxyType(
         mode.id: mode
         for mode in (
             KeyMode(id="form", view="form", title="Form"),
-            KeyMode(id="form.list", view="form", title="An open list", overlay=True),
-            KeyMode(id="form.chosen", view="form", title="An open list", overlay=True),
-            KeyMode(id="form.about", view="form", title="About the field", overlay=True),
-            KeyMode(id="form.checks", view="form", title="Checks in place of the fields", overlay=True),
-            KeyMode(id="form.find", view="form", title="Finding a field", overlay=True),
+            KeyMode(id="form.list", view="form", title="Value list", overlay=True),
+            KeyMode(id="form.chosen", view="form", title="Value list", overlay=True),
+            KeyMode(id="form.about", view="form", title="Field help", overlay=True),
+            KeyMode(id="form.checks", view="form", title="Checks panel", overlay=True),
+            KeyMode(id="form.find", view="form", title="Field search", overlay=True),
             KeyMode(
-                id="conflict", view="form", title="Changed meanwhile", typed=False, overlay=True, reserved=_DIALOG_KEYS
+                id="conflict", view="form", title="Edit conflict", typed=False, overlay=True, reserved=_DIALOG_KEYS
             ),
-            KeyMode(id="join.typing", view="join", title="A machine being typed"),
-            KeyMode(id="join.back", view="join", title="A machine being typed", overlay=True),
+            KeyMode(id="join.typing", view="join", title="Entering a machine"),
+            KeyMode(id="join.back", view="join", title="Entering a machine", overlay=True),
             KeyMode(id="join.list", view="join", title="Machines", typed=False, hides=True),
             KeyMode(id="join.mend", view="join", title="Fixes", typed=False, overlay=True),
-            KeyMode(id="join.pending", view="join", title="A join without a result", typed=False, overlay=True),
+            KeyMode(id="join.pending", view="join", title="Unconfirmed join", typed=False, overlay=True),
             KeyMode(id="tokens", view="tokens", title="Tokens", typed=False, hides=True),
             KeyMode(id="tokens.autolock", view="tokens", title="With autolock", typed=False, hides=True),
-            KeyMode(id="tokens.shown", view="tokens", title="A secret in sight", typed=False, overlay=True),
+            KeyMode(id="tokens.shown", view="tokens", title="Secret revealed", typed=False, overlay=True),
             KeyMode(id="unlock", view="unlock", title="Unlock"),
-            KeyMode(id="reach", view="reach", title="Mapping", hides=True),
+            KeyMode(id="reach", view="reach", title="SSH settings", hides=True),
             KeyMode(id="reach.form", view="reach", title="Fields"),
         )
     }
@@ -89,7 +93,10 @@ def mode_action(
     changes: bool = False,
     when: Callable[[ActionContext], Applies] = always,
 ) -> ActionSpec:
-    """Builds an action of a mode. Its ID is the mode's prefix plus ``name``, such as ``form.send``."""
+    """Builds an action whose keys work only while a page is in the state ``mode``, a key of ``MODES``.
+
+    The action's ID is the mode's first component plus ``name``, such as ``form.send``.
+    """
     id = f"{mode.partition('.')[0]}.{name}"
     return ActionSpec(
         id=id,
@@ -109,7 +116,7 @@ def mode_action(
 
 
 class ModeKeys:
-    """The mode actions with their current keys."""
+    """Lookup table for the key bindings that apply only in a certain page state (``KeyMode``), such as a form."""
 
     def __init__(self, actions: Iterable[ActionSpec]) -> None:
         self.actions = tuple(action for action in actions if action.mode)
@@ -125,7 +132,7 @@ class ModeKeys:
         return next((found for mode in modes if (found := self._keys.get(mode, {}).get(name)) is not None), None)
 
     def of(self, modes: Sequence[str]) -> tuple[ActionSpec, ...]:
-        """Returns the actions of ``modes`` that have an unshadowed key, in order."""
+        """Returns the actions of the active ``modes``, except those whose keys are all taken by an earlier mode."""
         return tuple(
             action
             for mode in modes
@@ -134,11 +141,11 @@ class ModeKeys:
         )
 
     def of_view(self, view: str) -> tuple[ActionSpec, ...]:
-        """Returns all mode actions of a view."""
+        """Returns the actions of all key modes of the page ``view``, active or not."""
         return tuple(action for action in self.actions if view in action.views)
 
     def pairs(self, modes: Sequence[str]) -> list[tuple[str, str]]:
-        """Returns (keys, label) hints for a dialog's bottom edge: the actions with a footer rank."""
+        """Returns (keys, label) hints for a dialog's bottom border, omitting actions hidden from the footer."""
         by_label: dict[str, list[str]] = {}
         for action in (one for one in self.of(modes) if one.footer):
             by_label.setdefault(action.shared or action.title, []).append(display(action.keys[0]))
@@ -154,7 +161,7 @@ class ModeKeys:
 
 
 def modes_overlap(first: str, second: str) -> bool:
-    """Returns whether two modes are active together and neither shadows the other, so they cannot share a key."""
+    """Returns whether two key modes are active at the same time with equal precedence, and so cannot share a key."""
     if first == second:
         return True
     inner = max(first, second, key=len)

@@ -79,8 +79,10 @@ _SAME = MappingProxyType(
 
 
 def normalize_key(key: str) -> str:
-    """Normalizes a key's name, whichever protocol the terminal speaks: ``shift+n`` is ``N``, ``ctrl+@`` (the NUL
-    byte) is ``ctrl+space``."""
+    """Normalizes a key name across terminal protocols.
+
+    For example, ``shift+n`` becomes ``N``, and ``ctrl+@`` (the NUL byte) becomes ``ctrl+space``.
+    """
     *modifiers, base = key.split("+")
     if modifiers == ["shift"] and len(base) == 1 and base.isalpha():
         return base.upper()
@@ -97,7 +99,7 @@ def parse_key(text: str) -> str:
     """
     written = text.strip()
     if not written:
-        raise ValueError("a key is empty; write one like x, ^l, F2 or esc")
+        raise ValueError("a key is empty; use one like x, ^l, F2 or esc")
     if len(written) == 1:
         return CHARACTER_KEYS.get(written, written)
     if written[0] == "^":
@@ -106,13 +108,13 @@ def parse_key(text: str) -> str:
     modifiers = sorted(modifier.lower() for modifier in modifiers)
     unknown = [modifier for modifier in modifiers if modifier not in _MODIFIERS]
     if unknown:
-        raise ValueError(f"{text!r} is no key: {unknown[0]!r} is none of alt, ctrl, shift")
+        raise ValueError(f"{text!r} is not a valid key: {unknown[0]!r} is not one of alt, ctrl, shift")
     if len(base) == 1:
         base = CHARACTER_KEYS.get(base, base)
     else:
         base = _SPELLINGS.get(base.lower(), base.lower())
         if base not in _NAMED and base not in _CHARACTERS:
-            raise ValueError(f"{text!r} is no key; write one like x, ^l, F2 or esc")
+            raise ValueError(f"{text!r} is not a valid key; use one like x, ^l, F2 or esc")
     return normalize_key("+".join([*modifiers, base]))
 
 

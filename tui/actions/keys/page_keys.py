@@ -9,16 +9,16 @@ _CHOOSE = "choose"
 _ALL = "all theirs, yours"
 CONFLICT_KEYS: tuple[ActionSpec, ...] = (
     mode_action("conflict", "down", "next", "Goes to the next conflict.", "down", shared="next", footer=1),
-    mode_action("conflict", "up", "before", "Goes to the previous conflict.", "up", shared="next", footer=1),
-    mode_action("conflict", "theirs", "theirs", "Takes their value.", "1", shared=_CHOOSE, footer=2),
-    mode_action("conflict", "yours", "yours", "Takes your value.", "2", shared=_CHOOSE, footer=2),
-    mode_action("conflict", "both", "both", "Takes both, where two entries share a name: yours gets a new one.", "3"),
-    mode_action("conflict", "all-theirs", "all theirs", "Takes all their values.", "T", shared=_ALL, footer=3),
-    mode_action("conflict", "all-yours", "all yours", "Takes all your values.", "Y", shared=_ALL, footer=3),
+    mode_action("conflict", "up", "previous", "Goes to the previous conflict.", "up", shared="next", footer=1),
+    mode_action("conflict", "theirs", "theirs", "Uses their value.", "1", shared=_CHOOSE, footer=2),
+    mode_action("conflict", "yours", "yours", "Uses your value.", "2", shared=_CHOOSE, footer=2),
+    mode_action("conflict", "both", "both", "Keeps both entries with the same name; yours is renamed.", "3"),
+    mode_action("conflict", "all-theirs", "all theirs", "Uses all their values.", "T", shared=_ALL, footer=3),
+    mode_action("conflict", "all-yours", "all yours", "Uses all your values.", "Y", shared=_ALL, footer=3),
     mode_action(
         "conflict",
         "send",
-        "sends",
+        "send",
         "Sends the result once every conflict is resolved.",
         "ctrl+s",
         changes=True,
@@ -26,20 +26,20 @@ CONFLICT_KEYS: tuple[ActionSpec, ...] = (
     ),
 )
 
-_COPY_FIX = "copies the command with that number"
+_COPY_FIX = "copy the command with that number"
 JOIN_KEYS: tuple[ActionSpec, ...] = (
-    mode_action("join.typing", "look", "check it", "Checks the typed machine.", "enter", footer=1),
+    mode_action("join.typing", "look", "check", "Checks the entered machine.", "enter", footer=1),
     mode_action(
         "join.typing",
         "typed",
-        "joins it when ready",
-        "Checks the typed machine, and joins it when it is ready.",
+        "join when ready",
+        "Checks the entered machine, and joins it when it is ready.",
         "ctrl+s",
         footer=2,
         changes=True,
     ),
-    mode_action("join.typing", "complete", "completes", "Completes a host from ssh_config.", "tab", footer=3),
-    mode_action("join.typing", "to-list", "to the list", "Goes to the list of machines.", "down", "up", "shift+tab"),
+    mode_action("join.typing", "complete", "complete", "Completes a host from ssh_config.", "tab", footer=3),
+    mode_action("join.typing", "to-list", "go to list", "Goes to the list of machines.", "down", "up", "shift+tab"),
     mode_action("join.back", "end", "back", "Goes back to the list of machines.", "escape", footer=4),
     mode_action("join.list", "add", "add machine", "Adds a machine.", "a", "n", footer=1),
     mode_action("join.list", "role", "role", "Switches the role between worker and manager.", "r", footer=2),
@@ -48,7 +48,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         "join.list",
         "go",
         "join",
-        "Joins all machines that are ready; else asks about the one under the cursor.",
+        "Joins all ready machines; on one with failed checks, asks whether to join anyway.",
         "ctrl+s",
         footer=4,
         changes=True,
@@ -56,19 +56,19 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
     mode_action(
         "join.list",
         "remove",
-        "off the list",
-        "Removes the machine from the list; nothing is done to the machine.",
+        "remove",
+        "Removes the machine from the list; the machine itself is not changed.",
         "minus",
         "delete",
         "ctrl+d",
         footer=5,
     ),
-    mode_action("join.pending", "give-up", "cancel the join", "Gives up a join without a result.", "1", footer=1),
+    mode_action("join.pending", "give-up", "cancel join", "Abandons an unconfirmed join.", "1", footer=1),
     mode_action(
         "join.pending",
         "rotate",
-        "rotate the token",
-        "Rotates the join token, so that a join without a result cannot happen later.",
+        "rotate token",
+        "Rotates the join token, so that an unconfirmed join cannot complete later.",
         "2",
         footer=2,
         changes=True,
@@ -77,7 +77,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
         mode_action(
             "join.mend",
             f"mend-{number}",
-            f"copies line {number}",
+            f"copy line {number}",
             f"Copies line {number} of the fixes.",
             key,
             shared=_COPY_FIX,
@@ -88,7 +88,7 @@ JOIN_KEYS: tuple[ActionSpec, ...] = (
 
 
 def _manager(context: ActionContext) -> Applies:
-    return True if context.snapshot.is_manager else "this node is no manager"
+    return True if context.snapshot.is_manager else "this node is not a manager"
 
 
 def _autolock_on(context: ActionContext) -> Applies:
@@ -101,7 +101,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
     mode_action(
         "tokens",
         "show-worker",
-        "worker's token",
+        "worker token",
         "Shows the join token for workers for 30 s, or hides it.",
         "w",
         shared=_SHOW,
@@ -111,7 +111,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
     mode_action(
         "tokens",
         "show-manager",
-        "managers' token",
+        "manager token",
         "Shows the join token for managers for 30 s, or hides it.",
         "m",
         shared=_SHOW,
@@ -130,7 +130,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         "tokens",
         "copy-worker",
         "copy worker command",
-        "Copies the docker swarm join line for workers.",
+        "Copies the docker swarm join command for workers.",
         "c",
         shared=_COPY,
         footer=2,
@@ -140,7 +140,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         "tokens",
         "copy-manager",
         "copy manager command",
-        "Copies the docker swarm join line for managers.",
+        "Copies the docker swarm join command for managers.",
         "C",
         shared=_COPY,
         footer=2,
@@ -151,7 +151,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         "tokens",
         "rotate-worker",
         "rotate worker",
-        "Rotates the join token for workers; nodes that have joined stay.",
+        "Rotates the join token for workers; existing nodes are not affected.",
         "r",
         shared=_ROTATE,
         footer=3,
@@ -162,7 +162,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         "tokens",
         "rotate-manager",
         "rotate manager",
-        "Rotates the join token for managers; nodes that have joined stay.",
+        "Rotates the join token for managers; existing nodes are not affected.",
         "R",
         shared=_ROTATE,
         footer=3,
@@ -179,7 +179,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         when=_autolock_on,
     ),
     mode_action(
-        "tokens", "settings", "settings", "Edits settings of the swarm.", "E", footer=4, changes=True, when=_manager
+        "tokens", "settings", "settings", "Edits the swarm settings.", "E", footer=4, changes=True, when=_manager
     ),
     mode_action("tokens", "join", "join", "Joins other machines over SSH.", "j", footer=5, changes=True, when=_manager),
     mode_action(
@@ -204,17 +204,17 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
         "tokens",
         "leave",
         "leave the swarm",
-        "Leaves the swarm with this node.",
+        "Makes this node leave the swarm.",
         "X",
         changes=True,
         when=_manager,
     ),
-    mode_action("tokens.shown", "hide", "hides it", "Hides the secret.", "escape", footer=1),
+    mode_action("tokens.shown", "hide", "hide", "Hides the secret.", "escape", footer=1),
 )
 
 UNLOCK_KEYS: tuple[ActionSpec, ...] = (
-    mode_action("unlock", "send", "unlocks", "Unlocks this manager with the typed key.", "enter", footer=1),
-    mode_action("unlock", "show", "shows", "Shows or hides the typed key.", "ctrl+v", footer=2),
+    mode_action("unlock", "send", "unlock", "Unlocks this manager with the typed key.", "enter", footer=1),
+    mode_action("unlock", "show", "show", "Shows or hides the typed key.", "ctrl+v", footer=2),
 )
 
 REACH_KEYS: tuple[ActionSpec, ...] = (
@@ -222,7 +222,7 @@ REACH_KEYS: tuple[ActionSpec, ...] = (
         "reach.form",
         "next",
         "next field",
-        "Goes to the next field; after the last one, to the text beside them.",
+        "Goes to the next field; after the last one, to the side panel.",
         "tab",
         footer=1,
     ),
@@ -230,19 +230,21 @@ REACH_KEYS: tuple[ActionSpec, ...] = (
     mode_action("reach.form", "down", "down", "Goes to the next field.", "down"),
     mode_action("reach.form", "enter", "next field", "Goes to the next field; on the button, saves.", "enter"),
     mode_action(
-        "reach", "try", "try it", "Connects to the node with the typed mapping; saves nothing.", "ctrl+t", footer=2
+        "reach", "try", "test", "Tests the connection with these SSH settings; saves nothing.", "ctrl+t", footer=2
     ),
     mode_action(
         "reach",
         "save",
         "save",
-        "Saves the mapping to the configuration.",
+        "Saves the SSH settings to the configuration.",
         "ctrl+s",
         footer=3,
     ),
-    mode_action("reach.form", "as-saved", "as saved", "Resets the field to its saved value.", "ctrl+z", footer=4),
-    mode_action("reach", "offer", "take suggestion", "Takes the suggestion of the last try: sudo.", "ctrl+o", footer=5),
-    mode_action("reach", "story-down", "scroll down", "Scrolls the text about the node.", "pagedown"),
+    mode_action("reach.form", "as-saved", "reset", "Resets the field to its saved value.", "ctrl+z", footer=4),
+    mode_action(
+        "reach", "offer", "use suggestion", "Uses the suggestion from the last test: sudo.", "ctrl+o", footer=5
+    ),
+    mode_action("reach", "story-down", "scroll down", "Scrolls the node details.", "pagedown"),
     mode_action("reach", "story-up", "scroll up", "Scrolls up.", "pageup"),
 )
 

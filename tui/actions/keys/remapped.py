@@ -1,4 +1,4 @@
-"""Maps the default keys mentioned in texts to the user's bindings."""
+"""Finds the keys that the user has rebound, so that hints in the UI can show the actual key."""
 
 from __future__ import annotations
 
@@ -8,8 +8,11 @@ from tui.actions.registry import ACTIONS
 
 
 def remapped(keymap: Keymap) -> dict[str, str]:
-    """Returns the current keys, indexed by default key; mode keys are indexed by action ID."""
+    """Maps each default key that the user has rebound to its replacement, both in display form.
+
+    The result also maps the ID of each form or dialog action to its current key.
+    """
     defaults = {action.id: display(action.keys[0]) for action in ACTIONS if action.keys and not action.mode}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}
     moved = {key: now[name] for name, key in defaults.items() if name in now and now[name] != key}
-    return {**moved, **{action.id: now.get(action.id, "") for action in keymap.own.actions}}
+    return {**moved, **{action.id: now.get(action.id, "") for action in keymap.mode_keys.actions}}

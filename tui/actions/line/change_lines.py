@@ -1,4 +1,4 @@
-"""Parses ``:`` lines that change something: docker commands, their short verbs, and dry runs."""
+"""Parses command-line input that changes something: docker commands, shortcuts such as ``:scale``, and ``:plan``."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _DOCKER = re.compile(rf"(?:[$#]\s+)?(?:sudo\b|docker\b|(?:{'|'.join(NOUNS)})\s+[
 
 
 def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
-    """Parses a line that changes something or plans a change; ``None`` for any other line."""
+    """Parses a mutating command, such as ``scale web=3``, or a ``plan`` (dry run) of such a command.
+
+    Returns an error message if the command is invalid, and ``None`` if the line is not a mutating command.
+    """
     verb, _, rest = line.partition(" ")
     verb, rest = verb.lower(), rest.strip()
     action, typed = changing.LINE, line
@@ -44,7 +47,7 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
             text = str(problem)
             return "A quote is not closed." if text.startswith("No closing") else text
     elif not _is_change(line):
-        return None if action is changing.LINE else "That is no docker command that changes something."
+        return None if action is changing.LINE else "That docker command changes nothing, or is unknown."
     context = line_ctx.context(change.targets, (*change.lines, typed))
     refused = availability(action, context)
     if refused is not True:
@@ -54,11 +57,14 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     if invalid is not None:
         return invalid.text
     text = " ".join(meaning.text for meaning in previews)
-    return ParsedCommand(action, context, text if action is changing.LINE else f"Only shows: {text}")
+    return ParsedCommand(action, context, text if action is changing.LINE else f"Dry run: {text}")
 
 
 def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand | str:
-    """Parses commands pasted together. Each is planned after the engine has accepted the previous one."""
+    """Parses several docker commands that were pasted together, to be run in order; or returns an error message.
+
+    Only the first is previewed: each later command is planned after the engine has accepted the previous one.
+    """
     count = len(commands)
     if commands[0].startswith("plan "):
         return f":plan takes one command, not {count}."
@@ -72,12 +78,15 @@ def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand
     return replace(
         first,
         context=line_ctx.context((), (text, text)),
-        description=f"{count} commands, one after the other. {first.description}",
+        description=f"{count} commands, run in order. {first.description}",
     )
 
 
 def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpec | None:
-    """Returns the change action for a verb; if there are several, the one for the named object or the selected rows."""
+    """Returns the mutating action for a shortcut command such as ``scale`` or ``restart``; ``None`` if there is none.
+
+    If several actions share the command name, picks the one that applies to the named object or the selected rows.
+    """
     actions = [one for one in verbs(line_ctx.keymap).get(verb, ()) if one.lines is not None]
     if len(actions) < 2:
         return next(iter(actions), None)
@@ -87,18 +96,18 @@ def _short_verb_action(verb: str, rest: str, line_ctx: LineContext) -> ActionSpe
 
 
 def _is_change(line: str) -> bool:
-    """Returns whether a line is a mutating docker command."""
     return _DOCKER.match(line) is not None and changing.is_change(line)
 
 
 def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
-    """Returns the index and error of the first command that is invalid in a batch, regardless of swarm state; the error
-    is empty if all are valid.
+    """Returns the index and error message of the first invalid pasted command; the message is empty if there is none.
+
+    Only the syntax is checked, not whether the named objects exist.
     """
     count = len(commands)
     for number, line in enumerate(commands, 1):
         if not _is_change(line):
-            why = f"Command {number} of {count} is no change that can be made here; leave it out."
+            why = f"Command {number} of {count} is not a supported change; remove it."
             return number - 1, why
         request = changing.request_of(line)
         if number > 1 and isinstance(request, tuple):
@@ -107,9 +116,9 @@ def _first_invalid(commands: Sequence[str]) -> tuple[int, str]:
 
 
 def error_span(text: str, line_ctx: LineContext) -> tuple[int, int]:
-    """Returns the offsets in ``text`` of the error in a mutating docker command, or (-1, -1) if unknown.
+    """Returns the start and end offsets of the error in a mutating docker command, or (-1, -1) if unknown.
 
-    In a batch, that is the error that ``parse_batch`` reports.
+    If ``text`` has several commands, this is the error that ``parse_batch`` reports.
     """
     line = text.strip().removeprefix(":").strip()
     verb, _, rest = line.partition(" ")

@@ -1,4 +1,4 @@
-"""Parses the ``:`` line: short verbs, names and docker commands become an action and its targets."""
+"""Parses what the user types at the ``:`` prompt (a command, object name or docker command) into an action."""
 
 from __future__ import annotations
 
@@ -40,26 +40,29 @@ SINCE = re.compile(r"\d+(s|m|h|d)|all")
 
 @dataclass(frozen=True, slots=True)
 class LineContext:
-    """Context in which the ``:`` line is parsed."""
+    """The UI state needed to parse and complete input at the ``:`` prompt, such as the view and selected rows."""
 
     keymap: Keymap
     ui: Ui
     snapshot: Snapshot
     location: Location
     targets: tuple[Key, ...] = ()
-    """The marked rows, or else the row under the cursor, when the line was opened."""
+    """The marked rows, or else the row under the cursor, at the time the ``:`` prompt was opened."""
     tables: Mapping[str, TableSpec[Any]] = field(default_factory=dict)
     contexts: Sequence[str] = ()
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Environment of this process; the names complete ``--env``."""
-    paths: Callable[[str], Sequence[tuple[str, str]]] = lambda typed: ()
-    """Returns the local paths with a given prefix, each with its type."""
+    """Environment of this process; its variable names are used to complete ``--env``."""
+    paths: Callable[[str, tuple[str, ...]], Sequence[tuple[str, str]]] = lambda typed, suffixes: ()
+    """Function that returns (path, type) for the local paths that match a prefix and any of the given suffixes."""
     engine_is_local: bool = False
     opened: Snapshot | None = None
-    """Snapshot from when the line was opened; ``None`` means ``snapshot``."""
+    """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""
 
     def context(self, targets: tuple[Key, ...], arguments: Sequence[str] = ()) -> ActionContext:
-        """Builds the context for an action. An object given by name was not drilled into, so its path starts fresh."""
+        """Builds the ``ActionContext`` for running an action on ``targets``.
+
+        If a target is not among the selected rows, the context has only the current view, without its scope or filter.
+        """
         location = self.location if all(key in self.targets for key in targets) else Location(self.location.view)
         return ActionContext(self.ui, self.snapshot, location, targets, arguments)
 
@@ -71,7 +74,7 @@ class ParsedCommand:
     action: ActionSpec
     context: ActionContext
     description: str
-    """Shown above the line: what ``enter`` would do."""
+    """Description of what pressing enter would do, shown above the prompt."""
 
 
 def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
@@ -95,11 +98,11 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
         words = _split(line)
     except ValueError:
         words = line.split()
-        if docker_lines.stripped(words) is not None or words[0] in ("exec",):
+        if docker_lines.docker_arguments(words) is not None or words[0] in ("exec",):
             return "A quote is not closed."
     if not words:
         return "Type a view, a command or a docker command."
-    rest = docker_lines.stripped(words)
+    rest = docker_lines.docker_arguments(words)
     if rest is None and docker_lines.is_docker_line(words):
         rest = tuple(words)
     if rest is not None:
@@ -115,7 +118,10 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
 
 
 def expand_line(text: str, keymap: Keymap) -> str:
-    """Returns the line without its colon and with the user's alias expanded."""
+    """Returns typed input without its leading colon and with a user-defined alias expanded.
+
+    A docker subcommand such as ``rmi nginx`` gets the prefix ``docker``.
+    """
     line = text.strip().removeprefix(":").strip()
     word, blank, rest = line.partition(" ")
     if word in keymap.aliases:
@@ -138,19 +144,19 @@ def _split(line: str) -> list[str]:
 
 
 def vanished_error(line_ctx: LineContext) -> str:
-    """Returns an error if the selected rows were removed after the line was opened; otherwise empty."""
+    """Returns an error message if a selected object was removed after the ``:`` prompt opened; otherwise empty."""
     gone = vanished(line_ctx.targets, line_ctx.snapshot, line_ctx.opened or line_ctx.snapshot)
-    return f"{gone} {'were' if ' and ' in gone else 'was'} removed meanwhile; nothing was sent." if gone else ""
+    return f"{gone} {'were' if ' and ' in gone else 'was'} removed in the meantime; nothing was sent." if gone else ""
 
 
 def explain(text: str, line_ctx: LineContext) -> tuple[str, bool]:
-    """Returns the text shown above the line, and whether ``enter`` would run it."""
+    """Returns the preview or error message shown above the ``:`` prompt, and whether the input is valid."""
     result = parse(text, line_ctx)
     return (result, False) if isinstance(result, str) else (result.description, True)
 
 
 def verbs(keymap: Keymap) -> dict[str, list[ActionSpec]]:
-    """Maps each ``:`` verb and alias to its actions (one per kind of row)."""
+    """Maps each ``:`` command name and alias to its actions; a command can have one action per kind of object."""
     table: dict[str, list[ActionSpec]] = {}
     for action in keymap.actions:
         for word in (action.verb, *action.aliases):
@@ -160,12 +166,12 @@ def verbs(keymap: Keymap) -> dict[str, list[ActionSpec]]:
 
 
 def takes_name(action: ActionSpec) -> bool:
-    """Returns whether the action's verb takes a name."""
+    """Returns whether the action's ``:`` command accepts an object's name, as in ``:logs web``."""
     return bool(action.kinds) and "NAME" in action.arguments
 
 
 def kinds_of(actions: Sequence[ActionSpec]) -> tuple[Kind, ...]:
-    """Returns the kinds that a verb's actions apply to, in lookup order."""
+    """Returns the kinds of object that any of ``actions`` applies to, in the order in which names are looked up."""
     taken = frozenset(kind for action in actions for kind in action.kinds)
     return tuple(kind for kind in NAMED if kind in taken)
 
@@ -185,14 +191,22 @@ def _name_alone(line: str, words: list[str], line_ctx: LineContext) -> ParsedCom
         if isinstance(key, Key):
             return _for_targets(verbs(line_ctx.keymap)["open"], (key,), line_ctx)
     candidates = [*verbs(line_ctx.keymap), *(name for name, _ in names(line_ctx.snapshot, NAMED))]
-    near = nearest(words[0], candidates) or " :help lists the verbs, tab completes."
-    return f"There is no command or object called {words[0]}.{near}"
+    near = nearest(words[0], candidates) or " :help lists the commands, tab completes."
+    return f"No command or object named {words[0]}.{near}"
+
+
+def applicable_action(actions: Sequence[ActionSpec], line_ctx: LineContext, args: Sequence[str] = ()) -> ActionSpec:
+    """Chooses among actions that share a verb, such as ``:recover``: the first available one, or else the first."""
+    if len(actions) == 1 or takes_name(actions[0]):
+        return actions[0]
+    context = line_ctx.context(line_ctx.targets, tuple(args))
+    return next((action for action in actions if availability(action, context) is True), actions[0])
 
 
 def _parse_verb(
     verb: str, actions: list[ActionSpec], args: list[str], tail: str, line_ctx: LineContext
 ) -> ParsedCommand | str:
-    action = actions[0]
+    action = applicable_action(actions, line_ctx, args)
     if action.id == "view.nodes" and tail.startswith("-- "):
         action, tail = next(one for one in line_ctx.keymap.actions if one.id == "run.all"), f"nodes {tail}"
     if action.id == "run.all":
@@ -244,7 +258,7 @@ def _named(verb: str, actions: list[ActionSpec], args: list[str], line_ctx: Line
 
 
 def _for_targets(actions: Sequence[ActionSpec], targets: tuple[Key, ...], line_ctx: LineContext) -> ParsedCommand | str:
-    """Picks the verb's action that fits the object's kind; the current view is ignored."""
+    """Binds ``targets`` to whichever of ``actions`` handles their kind; returns an error message if none can."""
     key = targets[0]
     action = next((action for action in actions if key.kind in action.kinds), None)
     name = listing([name_of(line_ctx.snapshot, one) for one in targets])
@@ -266,7 +280,7 @@ def _exec(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedC
         return line
     order = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
     if not line.name and len(line_ctx.targets) > 1:
-        return f"exec is for one at a time; {len(line_ctx.targets)} are marked."
+        return f"exec takes one target; {len(line_ctx.targets)} rows are marked."
     if not line.name and vanished_error(line_ctx):
         return vanished_error(line_ctx)
     key = find(line_ctx.snapshot, line.name, order) if line.name else next(iter(line_ctx.targets), None)
@@ -284,7 +298,7 @@ def _exec(action: ActionSpec, args: list[str], line_ctx: LineContext) -> ParsedC
     program = quoting.join(line.request.command) if line.request.command else "a shell"
     user = f" as {line.request.user}" if line.request.user else ""
     name = name_of(line_ctx.snapshot, targets[0].key)
-    return ParsedCommand(action, context, f"Runs {program} in container {name}{user}, with the whole terminal.")
+    return ParsedCommand(action, context, f"Runs {program} in container {name}{user}, full screen.")
 
 
 def _all(action: ActionSpec, tail: str, line_ctx: LineContext) -> ParsedCommand | str:
@@ -312,14 +326,14 @@ def _all(action: ActionSpec, tail: str, line_ctx: LineContext) -> ParsedCommand 
 
 
 def _argument_problem(action: ActionSpec, verb: str, args: list[str], line_ctx: LineContext) -> str:
-    """Returns an error if the verb's arguments are invalid; otherwise empty."""
+    """Returns an error message if ``args`` are invalid for the ``:`` command ``verb``; otherwise empty."""
     if args and not action.arguments:
         return f":{verb} takes no argument."
     if len(args) > 1:
         return f":{verb} takes one argument: {action.arguments}."
     if action.choices is None:
         if action.id == "logs.since" and args and not SINCE.fullmatch(args[0]):
-            return f"{args[0]} is not a time span; write 90s, 5m, 2h, 1d or all."
+            return f"{args[0]} is not a time span; use 90s, 5m, 2h, 1d or all."
         return ""
     choice = action.choices(line_ctx)
     if not args:

@@ -1,4 +1,4 @@
-"""Completion for the ``:`` line: verbs, then their arguments."""
+"""Tab completion for the ``:`` prompt: command names, then their arguments."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.actions.exec_targets import EXEC_KINDS
 from tui.actions.forwarding import exposed
 from tui.actions.keys.names import display
 from tui.actions.line import docker_lines
-from tui.actions.line.command import NAMED, LineContext, kinds_of, takes_name, verbs
+from tui.actions.line.command import NAMED, LineContext, applicable_action, kinds_of, takes_name, verbs
 from tui.actions.line.filter import fields
 from tui.actions.objects import find, name_of, names
 from tui.actions.shell import LOOKUP_ORDER
@@ -30,32 +30,38 @@ _MAX_NAMES = 200
 
 @dataclass(frozen=True, slots=True)
 class Suggestion:
-    """Line that ``tab`` may complete to."""
+    """A completion candidate, accepted with ``tab``."""
 
     text: str
-    """Text in the list: ``:logs webapp1``."""
+    """Text shown in the suggestion list, e.g. ``:logs webapp1``."""
     description: str
     insert: str
-    """The whole line (without its colon) once accepted, with a trailing space if more is expected."""
+    """The prompt's full text, without the colon, after this suggestion is accepted.
+
+    It ends with a space if more input is expected.
+    """
     key: str = ""
-    """The equivalent key, or empty."""
+    """The keyboard shortcut for the same action; empty if there is none."""
     cursor: int = -1
     """Cursor position once accepted; -1 for the end."""
     typed: str = ""
     """The part of the word already typed, for completions inside a line."""
     title: str = "Commands"
-    """Heading of its group."""
+    """Heading under which the suggestion is listed."""
     creates: str = ""
-    """Name of an object that does not exist yet; its form opens first."""
+    """Name of an object that does not exist yet. Accepting the suggestion first opens the form that creates it."""
 
     @property
     def is_word(self) -> bool:
-        """Whether it completes one word inside a docker command rather than the whole line."""
+        """Whether the suggestion completes one word inside a docker command rather than replacing the whole line."""
         return self.cursor >= 0
 
 
 def complete(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, ...]:
-    """Returns the completions of the text before the cursor, best first. Text after the cursor is dropped."""
+    """Returns the tab completions for input at the ``:`` prompt, best first.
+
+    Text after the cursor is kept only when completing a word of a mutating docker command.
+    """
     change = complete_change_line(text, cursor, line_ctx)
     if change is not None and (change.has_verb or change.planned):
         return tuple(_word_suggestions(change))
@@ -99,7 +105,7 @@ def _lines(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, .
     if not blank:
         return tuple(_first(first.lower(), first, line_ctx))
     words = line.split()
-    rest = docker_lines.stripped(words)
+    rest = docker_lines.docker_arguments(words)
     if rest is None and first not in verbs(line_ctx.keymap) and any(first == d.words[0] for d in docker_lines.LINES):
         rest = tuple(words)
     if rest is not None or docker_lines.is_docker_line(words):
@@ -110,6 +116,7 @@ def _lines(text: str, cursor: int, line_ctx: LineContext) -> tuple[Suggestion, .
 
 def _first(prefix: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     seen: set[str] = set()
+    by_verb = verbs(line_ctx.keymap)
     starts: list[tuple[str, ActionSpec]] = []
     aliased: list[tuple[str, ActionSpec]] = []
     for action in line_ctx.keymap.actions:
@@ -117,19 +124,19 @@ def _first(prefix: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestio
             continue
         seen.add(action.verb)
         if action.verb.startswith(prefix):
-            starts.append((action.verb, action))
+            starts.append((action.verb, applicable_action(by_verb[action.verb], line_ctx)))
         else:
             aliased += [(alias, action) for alias in action.aliases if alias.startswith(prefix)][:1]
     for alias, line in line_ctx.keymap.aliases.items():
         if alias.startswith(prefix):
-            yield Suggestion(f":{alias}", f"your own word for :{line}", alias)
+            yield Suggestion(f":{alias}", f"your alias for :{line}", alias)
     for word, action in (*sorted(starts, key=lambda item: item[0]), *sorted(aliased, key=lambda item: item[0])):
         yield _verb(word, action, line_ctx)
     if "docker".startswith(prefix) and prefix:
         yield Suggestion(":docker …", "a docker command", "docker ")
     if len(typed) >= _NAME_FROM:
         for name, what in _names(typed, NAMED, line_ctx):
-            yield Suggestion(f":{name}", f"{what}; goes to it", name)
+            yield Suggestion(f":{name}", f"{what}; go to it", name)
 
 
 def _verb(word: str, action: ActionSpec, line_ctx: LineContext) -> Suggestion:
@@ -138,15 +145,15 @@ def _verb(word: str, action: ActionSpec, line_ctx: LineContext) -> Suggestion:
     takes_args = bool(action.arguments)
     shown = f":{word} {action.arguments}" if takes_args and not action.arguments.startswith("[") else f":{word}"
     key = display(action.keys[0]) if action.keys else ""
-    what = action.help.removesuffix(".")
+    description = action.help.removesuffix(".")
     if takes_name(action):
         # With a row under the cursor, suggest the whole line.
         kinds = kinds_of(verbs(line_ctx.keymap)[action.verb])
         row = next((key for key in line_ctx.targets if key.kind in kinds), None)
         if row is not None:
             name = name_of(line_ctx.snapshot, row)
-            return Suggestion(f":{word} {name}", what, f"{word} {_quoted(name)}", key)
-    return Suggestion(shown, f"{what}{also}", f"{word} " if takes_args else word, key)
+            return Suggestion(f":{word} {name}", description, f"{word} {_quoted(name)}", key)
+    return Suggestion(shown, f"{description}{also}", f"{word} " if takes_args else word, key)
 
 
 def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
@@ -166,40 +173,40 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
         return
     if action.id == "run.all":
         if " " not in typed.strip():
-            for name, what in (
+            for name, description in (
                 *_names(typed.strip(), (Kind.SERVICE,), line_ctx),
                 *(("nodes", "all nodes"),) * ("nodes".startswith(typed.strip())),
             ):
-                yield Suggestion(f":{verb} {name} --", what, f"{verb} {_quoted(name)} -- ")
+                yield Suggestion(f":{verb} {name} --", description, f"{verb} {_quoted(name)} -- ")
         return
     if action.id == "forward.port":
         yield from _forward(verb, typed, line_ctx)
     elif "LOCAL" in action.arguments:
         head, blank, last = typed.rpartition(" ")
-        for path, what in line_ctx.paths(last):
-            yield Suggestion(f":{verb} {path}", what, f"{verb} {head}{blank}{_quoted(path)}")
+        for path, description in line_ctx.paths(last, ()):
+            yield Suggestion(f":{verb} {path}", description, f"{verb} {head}{blank}{_quoted(path)}")
     elif action.id == "shell.exec":
         yield from _exec(verb, typed, line_ctx)
     elif takes_name(action) and " " not in typed.strip():
-        for name, what in _names(typed.strip(), kinds_of(actions), line_ctx):
-            yield Suggestion(f":{verb} {name}", what, f"{verb} {_quoted(name)}")
+        for name, description in _names(typed.strip(), kinds_of(actions), line_ctx):
+            yield Suggestion(f":{verb} {name}", description, f"{verb} {_quoted(name)}")
 
 
 _FORWARD_OPTIONS = (
     ("--port", "the container's port"),
     ("--local", "the port on this machine"),
-    ("--all-users", "lets other users of this machine connect"),
+    ("--all-users", "allow other local users to connect"),
 )
 
 
 def _forward(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
-    """Suggests the ports of the named container or the selected row, then other objects with containers."""
+    """Completes the arguments of ``:forward``: options, exposed ports, and service, task or container names."""
     name, _, last = typed.rpartition(" ")
     before = f"{verb} {name} " if name else f"{verb} "
     if last.startswith("-"):
-        for option, what in _FORWARD_OPTIONS:
+        for option, description in _FORWARD_OPTIONS:
             if option.startswith(last) and option not in typed:
-                yield Suggestion(f":{before}{option}", what, f"{before}{option} ")
+                yield Suggestion(f":{before}{option}", description, f"{before}{option} ")
         return
     row = next((key for key in line_ctx.targets if key.kind in EXEC_KINDS), None)
     named = name.removesuffix("--port").strip()
@@ -208,13 +215,13 @@ def _forward(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestio
         if str(port).startswith(last) and str(port) != last:
             yield Suggestion(f":{before}{port}", "exposed port", f"{before}{port}")
     if not name:
-        for candidate, what in _names(last, EXEC_KINDS, line_ctx):
-            yield Suggestion(f":{verb} {candidate}", what, f"{verb} {_quoted(candidate)} ")
+        for candidate, description in _names(last, EXEC_KINDS, line_ctx):
+            yield Suggestion(f":{verb} {candidate}", description, f"{verb} {_quoted(candidate)} ")
 
 
 _EXEC_OPTIONS = (
     ("-u ", "as another user"),
-    ("-w ", "in another folder"),
+    ("-w ", "in another working directory"),
     ("-e ", "with an environment variable, NAME=VALUE"),
     ("-- ", "the command, instead of a shell"),
 )
@@ -225,17 +232,17 @@ def _exec(verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
     if " -- " in f" {typed} " or head.endswith((" -u", " -w", " -e")):
         return
     if not head.strip():
-        for name, what in _names(last, tuple(kind for kind in NAMED if kind in EXEC_KINDS), line_ctx):
-            yield Suggestion(f":{verb} {name}", what, f"{verb} {_quoted(name)} ")
+        for name, description in _names(last, tuple(kind for kind in NAMED if kind in EXEC_KINDS), line_ctx):
+            yield Suggestion(f":{verb} {name}", description, f"{verb} {_quoted(name)} ")
         return
-    for option, what in _EXEC_OPTIONS:
+    for option, description in _EXEC_OPTIONS:
         if option.startswith(last):
             line = f"{verb} {head} {option}"
-            yield Suggestion(f":{line.rstrip()}", what, line)
+            yield Suggestion(f":{line.rstrip()}", description, line)
 
 
 def _filters(view: str, verb: str, typed: str, line_ctx: LineContext) -> Iterator[Suggestion]:
-    """Suggests row names and field names for the last word of a list's filter."""
+    """Completes the last word of a table filter, such as ``:services we``, with object names and ``FIELD=`` keys."""
     table = line_ctx.tables.get(view)
     if table is None:
         return
@@ -246,11 +253,11 @@ def _filters(view: str, verb: str, typed: str, line_ctx: LineContext) -> Iterato
             yield Suggestion(f":{before}{name}", what, f"{before}{_quoted(name)}")
     for field in fields(table):
         if field.startswith(last) and last != field:
-            yield Suggestion(f":{before}{field}=", "by a field", f"{before}{field}=")
+            yield Suggestion(f":{before}{field}=", "filter by field", f"{before}{field}=")
 
 
 def _docker(line: str, words: list[str], line_ctx: LineContext) -> Iterator[Suggestion]:
-    rest = docker_lines.stripped(words)
+    rest = docker_lines.docker_arguments(words)
     typed = list(words if rest is None else rest)
     lead = words[: len(words) - len(typed)]
     open_word = "" if line.endswith(" ") else (typed.pop() if typed else "")
@@ -267,21 +274,21 @@ def _docker(line: str, words: list[str], line_ctx: LineContext) -> Iterator[Sugg
             whole = " ".join([*lead, *pattern.words[: depth + 1]])
             last = depth + 1 == len(pattern.words)
             more = not last or bool(pattern.kinds) or pattern.raw
-            what = _describe_verb(pattern.verb, line_ctx) if last else f"docker {word} …"
-            yield Suggestion(f":{whole}", what, f"{whole} " if more else whole)
+            description = _describe_verb(pattern.verb, line_ctx) if last else f"docker {word} …"
+            yield Suggestion(f":{whole}", description, f"{whole} " if more else whole)
         elif tuple(typed[: len(pattern.words)]) == pattern.words and not open_word.startswith("-"):
             named = [word for word in typed[len(pattern.words) :] if not word.startswith("-")]
             kinds = tuple(kind for kind in NAMED if kind in EXEC_KINDS) if pattern.verb == "exec" else pattern.kinds
             if named or not kinds:
                 continue
             before = " ".join([*lead, *typed])
-            for name, what in _names(open_word, kinds, line_ctx):
-                yield Suggestion(f":{before} {name}", what, f"{before} {_quoted(name)}")
+            for name, description in _names(open_word, kinds, line_ctx):
+                yield Suggestion(f":{before} {name}", description, f"{before} {_quoted(name)}")
 
 
 def _describe_verb(verb: str, line_ctx: LineContext) -> str:
     actions = verbs(line_ctx.keymap).get(verb)
-    return f"here :{verb}, {actions[0].title}" if actions else ""
+    return f"same as :{verb}, {actions[0].title}" if actions else ""
 
 
 def _names(prefix: str, kinds: Iterable[Kind], line_ctx: LineContext) -> list[tuple[str, str]]:

@@ -1,4 +1,4 @@
-"""Completes the verbs, flags and values of mutating docker commands, from the flag tables and the snapshot."""
+"""Tab completion for the subcommands, flags and values of mutating docker commands."""
 
 from __future__ import annotations
 
@@ -29,33 +29,33 @@ KINDS = {
 
 @dataclass(frozen=True, slots=True)
 class ChangeWord:
-    """Candidate for the word at the cursor."""
+    """One tab completion for the word at the cursor in a docker command."""
 
     text: str
     description: str
     line: str
-    """The whole line once accepted."""
+    """The text of the command line after this completion is accepted."""
     cursor: int
-    """Cursor position once accepted."""
+    """The cursor position after this completion is accepted."""
     creates: str = ""
-    """Name of an object that must be created first."""
+    """If this is a "create …" suggestion, the name of the missing object that it creates; otherwise empty."""
 
 
 @dataclass(frozen=True, slots=True)
 class ChangeWords:
-    """Candidates for the word at the cursor of a docker command."""
+    """The tab completions for the word at the cursor in a docker command."""
 
     title: str = ""
-    """Heading: ``Flags``, ``--network``, ``IMAGE``."""
+    """Heading of the suggestion list, such as ``Flags``, ``--network`` or ``Images``."""
     typed: str = ""
     """The part of the word already typed."""
     words: tuple[ChangeWord, ...] = ()
     missing_kind: Kind | None = None
-    """A kind that must be listed first."""
+    """A kind of object, such as images, that must be loaded from the engine before its names can be suggested."""
     has_verb: bool = False
-    """Whether noun and verb are present, so the line can only be a docker command."""
+    """True if the line already has a full docker subcommand, such as ``service update``."""
     planned: bool = False
-    """Whether the line starts with ``plan``."""
+    """Whether the line starts with ``plan``, which requests a dry run."""
 
 
 def docker_start(text: str) -> tuple[int, bool]:
@@ -126,4 +126,4 @@ def _title(result: completion.Completion, offered: tuple[candidates.Candidate, .
         return "docker …"
     if offered and offered[0].text.startswith("-"):
         return "Flags"
-    return f"{result.source.value.capitalize()}s" if result.source.value else "Words"
+    return f"{result.source.value.capitalize()}s" if result.source.value else "Values"

@@ -1,4 +1,4 @@
-"""Maps read-only docker commands to the equivalent view or verb."""
+"""Maps read-only docker commands to dnet-tui's own commands, such as ``docker service ls`` to ``:services``."""
 
 from __future__ import annotations
 
@@ -12,33 +12,33 @@ from tui.actions.line.near import nearest
 
 @dataclass(frozen=True, slots=True)
 class DockerLine:
-    """A read-only ``docker`` command and its equivalent verb."""
+    """A read-only docker command, such as ``service ls``, and the equivalent dnet-tui command (``verb``)."""
 
     words: tuple[str, ...]
     verb: str
     kinds: tuple[Kind, ...] = ()
-    """Kinds of its name argument, in lookup order; empty if it takes no name."""
+    """Kinds of object that the command's name argument can refer to, in lookup order; empty if it takes no name."""
     valued: frozenset[str] = frozenset()
-    """Options that take a value, which is skipped."""
+    """Options that take a value; the value is skipped during parsing."""
     raw: bool = False
-    """Whether the remaining arguments are passed to the verb unchanged (``exec``)."""
+    """Whether the remaining arguments are passed on to the dnet-tui command unchanged, as for ``exec``."""
     field: str = ""
-    """For lists that Docker filters by a name: the equivalent filter field."""
+    """The list filter field that the name argument becomes: ``docker stack ps shop`` filters by ``stack=shop``."""
 
 
 @dataclass(frozen=True, slots=True)
 class TranslatedCommand:
-    """A docker command translated to a built-in verb."""
+    """A docker command translated to a dnet-tui ``:`` command and its arguments."""
 
     verb: str
     rest: str = ""
-    """A filter, for verbs that show a list."""
+    """Filter text, for commands that show a list."""
     names: tuple[str, ...] = ()
     kinds: tuple[Kind, ...] = ()
     args: tuple[str, ...] = ()
-    """Raw arguments, for ``exec``."""
+    """The docker command's arguments, passed on unparsed. Used for ``docker exec``."""
     typed: str = ""
-    """The command without its arguments: ``docker service ls``."""
+    """The original docker command without its arguments, such as ``docker service ls``."""
 
 
 _LIST_OPTIONS = frozenset({"-f", "--filter", "--format", "-n", "--last"})
@@ -130,13 +130,13 @@ _UNSUPPORTED = MappingProxyType(
         "": "push build load commit",
     }
 )
-#: Mutating commands without a noun: ``run``, ``rmi``.
+#: #: Mutating docker commands that consist of one word, such as ``docker run`` and ``docker rmi``.
 _BARE = "run create start stop restart kill rm rmi pull push build tag rename update pause unpause load commit"
 BARE = frozenset(_BARE.split())
 
 
 def separate(text: str) -> tuple[str, ...] | str:
-    """Splits typed or pasted text into commands, dropping prompts, comments and output.
+    """Splits typed text or a pasted shell session into commands, dropping shell prompts, comments and output.
 
     Returns an error message if multi-line text cannot be parsed.
     """
@@ -158,18 +158,21 @@ def is_docker_text(text: str) -> bool:
         return False
     from backends.change.cli.words import first_command
 
-    return stripped([word.text for word in first_command(text)]) is not None
+    return docker_arguments([word.text for word in first_command(text)]) is not None
 
 
 def is_docker_line(words: Sequence[str]) -> bool:
-    """Returns whether a line without the leading ``docker`` is a docker noun and verb."""
+    """Returns whether ``words`` is a two-word docker subcommand typed without ``docker``, such as ``service ls``."""
     if len(words) < 2 or words[0] not in NOUNS:
         return False
     return tuple(words[:2]) in _BY_WORDS or words[1] in _UNSUPPORTED.get(words[0], "").split()
 
 
-def stripped(words: Sequence[str]) -> tuple[str, ...] | None:
-    """Strips ``docker``, ``sudo docker`` and a pasted prompt; ``None`` if it is not a docker command."""
+def docker_arguments(words: Sequence[str]) -> tuple[str, ...] | None:
+    """Returns the words without a leading ``docker``, ``sudo docker`` or shell prompt.
+
+    Returns ``None`` if the words are not a docker command.
+    """
     rest = list(words)
     if rest and rest[0] in ("$", "#"):
         rest.pop(0)
@@ -181,11 +184,14 @@ def stripped(words: Sequence[str]) -> tuple[str, ...] | None:
 
 
 def translate(words: Sequence[str]) -> TranslatedCommand | str:
-    """Translates a docker command (without ``docker``). Returns an error message if it has no view or is mutating."""
+    """Translates the arguments of a read-only docker command, such as ``service ls``, to a dnet-tui command.
+
+    Returns an error message if there is no equivalent.
+    """
     if not words:
         return "docker needs a command, such as service ls."
     if words[0].startswith("-"):
-        return f"The engine is chosen with :ctx; leave {words[0]} out."
+        return f"Use :ctx to choose the engine; omit {words[0]}."
     line = _BY_WORDS.get(tuple(words[:2])) or _BY_WORDS.get(tuple(words[:1]))
     if line is None:
         return _unknown(words)
@@ -239,6 +245,8 @@ def _filter(text: str) -> str:
 
 def _unknown(words: Sequence[str]) -> str:
     noun, verb = words[0], words[1] if len(words) > 1 else ""
+    if (noun, verb) == ("system", "prune"):
+        return "docker system prune is not available here: use :df to clean up a node."
     if verb in _UNSUPPORTED.get(noun, "").split():
         return f"docker {noun} {verb} is not available here yet."
     if noun in _UNSUPPORTED[""].split():

@@ -1,7 +1,7 @@
 """Compiles the ``/`` filter language (words, ``!``, regular expressions, fields, labels) to a predicate.
 
-All terms must match; a leading ``!`` negates one; quotes keep spaces. Matching is smart-case. Any input gives a
-predicate: a term that cannot be parsed is searched for as plain text, and ``error`` says so.
+All terms must match. A leading ``!`` negates a term, and quotes preserve spaces. Matching is smart-case. Compilation
+never fails: a term that cannot be parsed is matched as plain text and reported in ``error``.
 """
 
 from __future__ import annotations
@@ -24,18 +24,20 @@ Test = Callable[[Any, RenderContext], bool]
 
 #: Examples for help, with their meaning.
 EXAMPLES: tuple[tuple[str, str], ...] = (
-    ("web", "has “web”"),
-    ("web api", "has both"),
-    ("!web", "has not"),
-    ("~wbp", "has these letters in its name, in this order"),
+    ("web", "contains “web”"),
+    ("web api", "contains both"),
+    ("!web", "does not contain it"),
+    ("~wbp", "fuzzy name match: these letters, in this order"),
     ("web.*1$", "regular expression"),
-    ("state=failing", "a field"),
-    ("node!=worker-1", "a field is not"),
-    ("label=tier=web", "a label"),
-    ("cpu>50%", "a figure is higher: cpu mem net disk, and columns that count"),
+    ("state=failing", "field matches"),
+    ("node!=worker-1", "field does not match"),
+    ("label=tier=web", "label matches"),
+    ("cpu>50%", "metric is higher: cpu mem net disk, and count columns"),
     ("mem>1g", "sizes in bytes, k, m, g or t"),
 )
 
+#: Part of a task container's full name (``web.2.xr5n…``), or an ID: too specific to match by chance.
+_FULL_NAME = re.compile(r"\w\.\w+\.|[a-z0-9]{12}")
 _REGEX = re.compile(r"[\\^$*+?()\[\]{}|]|\.[*+?]")
 #: A row's cells are joined by newlines: ``^`` and ``$`` anchor to a cell, and ``.*`` spans cells.
 _FLAGS = re.MULTILINE | re.DOTALL
@@ -51,22 +53,22 @@ _MAX_CACHED = 50_000
 
 
 class Filter(Struct, frozen=True):
-    """Filter text, parsed for one list."""
+    """A compiled ``/`` filter, which selects the rows of one list."""
 
     predicate: Test
-    """Whether a row matches."""
     error: str = ""
     """Error for a term that could not be parsed; otherwise empty."""
     words: tuple[str, ...] = ()
     """Plain search words, for highlighting matches."""
     plain: bool = False
-    """Whether it has only plain words."""
+    """Whether the filter has only plain search words: no fields, negations or regular expressions."""
     metrics: frozenset[str] = frozenset()
-    """Names of the compared metrics; load metrics change over time."""
+    """Names of the metrics that the filter compares. Load metrics change over time, and so can the matches."""
 
-    def within(self, other: Filter | None) -> Test | None:
-        """Returns the predicate of ``other`` if this filter can only match a subset of its rows, as after typing one
-        more letter; ``None`` if that is not certain.
+    def broader_predicate(self, other: Filter | None) -> Test | None:
+        """Returns the predicate of ``other`` if this filter is certain to match a subset of its rows, else ``None``.
+
+        This is typically the case after the user types one more letter.
         """
         if other is None or not (self.plain and other.plain):
             return None
@@ -84,7 +86,7 @@ def _all(_row: Any, _ctx: RenderContext) -> bool:
 
 
 def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> Filter:
-    """Compiles a filter text for a list. Never raises: see the module docstring.
+    """Compiles the text typed after ``/`` into a filter for the list ``spec``. Errors go into ``Filter.error``.
 
     While ``typing``, the last term is incomplete, so a field's value matches as a prefix.
     """
@@ -119,6 +121,8 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
             error = error or problem
             test = haystack.test(matcher)
             only_words = only_words and not negative and not _REGEX.search(body)
+            if spec.kind is Kind.CONTAINER and _FULL_NAME.search(body):
+                test, only_words = _or_name(test, matcher, spec), False
             if not negative:
                 words.append(body)
         tests.append(_not(test) if negative else test)
@@ -131,7 +135,7 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
 
 
 def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
-    """Returns the field names of a list: its declared fields, ``label`` if rows have labels, and its columns."""
+    """Returns the names usable in a list's ``field=value`` filters: its own fields, ``label``, and its column IDs."""
     names = list(spec.filters)
     if spec.kind in _LABELLED and "label" not in names:
         names.append("label")
@@ -140,8 +144,10 @@ def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
 
 
 def available_values(text: str, spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> str:
-    """Lists the actual values of the filter's first field, for when nothing matches: ``States here: running 12, failed
-    3.`` Empty if the filter names no field or the rows have no values.
+    """Returns a hint for an empty result that lists the existing values of the filter's first field.
+
+    For example: ``States here: running 12, failed 3.`` Returns an empty string if the filter has no field or the rows
+    have no values.
     """
     for term in split(text):
         field = _FIELD.fullmatch(term)
@@ -169,7 +175,7 @@ _LABELLED = frozenset(
 
 
 def split(text: str) -> list[str]:
-    """Splits into terms and removes quotes; an unclosed quote is a literal character."""
+    """Splits filter text at whitespace, except inside quotes. An unclosed quote is a literal character."""
     terms: list[str] = []
     current = ""
     started = False
@@ -193,14 +199,17 @@ def split(text: str) -> list[str]:
 
 
 def _matcher(word: str) -> tuple[Callable[[str, str], bool], str]:
-    """Returns a matcher for a word that takes (text, lowercased text), and an error if any."""
+    """Returns a function that searches a text for ``word``, and an error message if it is an invalid regex.
+
+    The function takes the text and its lowercase form.
+    """
     error = ""
     exact = word != word.lower()
     if _REGEX.search(word):
         try:
             pattern = re.compile(word, _FLAGS if exact else _FLAGS | re.IGNORECASE)
         except (re.error, OverflowError, RecursionError) as problem:
-            error = f"{word} is no regular expression ({problem}); \\( means the character itself."
+            error = f"{word} is not a valid regular expression ({problem}); use \\( for a literal character."
         else:
             return (lambda whole, _small: pattern.search(whole) is not None), ""
     if exact:
@@ -216,7 +225,7 @@ def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
-    """Returns a matcher for a field's value, and an error if any.
+    """Returns a function that matches the value of a ``field=value`` filter term, and an error message if any.
 
     A regular expression matches anywhere; other values match whole words (``worker-1`` does not match ``worker-10``).
     With ``open_end``, the last word matches as a prefix.
@@ -231,6 +240,17 @@ def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], 
 
 def _not(test: Test) -> Test:
     return lambda row, ctx: not test(row, ctx)
+
+
+def _or_name(test: Test, matcher: Callable[[str, str], bool], spec: TableSpec[Any]) -> Test:
+    """Extends the row predicate ``test`` to also accept rows whose ``name`` field satisfies ``matcher``.
+
+    For containers, that field includes the full name.
+    """
+    read = spec.filters.get("name")
+    if read is None:
+        return test
+    return lambda row, ctx: test(row, ctx) or matcher(text := read(row, ctx), text.lower())
 
 
 def _field(
@@ -263,8 +283,9 @@ def _unknown(what: str, name: str, spec: TableSpec[Any], valid: Iterable[str]) -
 
 
 def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
-    """Parses a comparison such as ``cpu>50%`` into (metric, test, error); the test is ``None`` if the term compares no
-    metric of the list.
+    """Parses a comparison such as ``cpu>50%`` into (metric, predicate, error).
+
+    The predicate is ``None`` if the term is not a comparison with one of the list's metrics.
     """
     match = _MEASURE.fullmatch(term)
     if match is None:
@@ -272,7 +293,7 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
     name, sign, value = match[1].lower(), match[2], match[3]
     percent = value.endswith("%") and name in spec.measures
     if percent and f"{name}%" not in spec.measures:
-        return name, _all, f"{term} is a part of nothing; write {name}{sign}1m."
+        return name, _all, f"{term}: this metric has no percentage; use {name}{sign}1m."
     # Other descending columns hold times or text.
     counts = [c for c in spec.columns if c.sort and c.descending and c.align == "r"]
     read = spec.measures.get(f"{name}%" if percent else name) or next(
@@ -282,11 +303,11 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
         metrics = dict.fromkeys(
             (*(one for one in spec.measures if one[-1] != "%"), *(c.id for c in counts if not c.group))
         )
-        return name, None, _unknown("figure", match[1], spec, metrics)
+        return name, None, _unknown("metric", match[1], spec, metrics)
     number = _NUMBER.fullmatch(value)
     if number is None:
         # Match all rows until a number is typed.
-        return name, _all, f"{term} compares with no number; write {name}{sign}50 or {name}{sign}1g."
+        return name, _all, f"{term} needs a number; use {name}{sign}50 or {name}{sign}1g."
     limit = float(number[1]) * 1024 ** " kmgt".index(number[2].lower() or " ")
     compare, read_metric = _COMPARES[sign], read
     # An unknown metric is negative and matches no comparison.
@@ -309,7 +330,7 @@ def _text(column: Column[Any], row: Any, ctx: RenderContext) -> str:
 
 
 def _label(value: str, open_end: bool) -> Test:
-    """Matches ``key`` if the label exists, ``key=value`` if it has exactly that value, as in Docker."""
+    """Returns a label predicate, as in Docker: ``key`` tests for existence, ``key=value`` for an exact value."""
     key, equals, expected = value.partition("=")
 
     def test(row: Any, _ctx: RenderContext) -> bool:
@@ -323,16 +344,16 @@ def _label(value: str, open_end: bool) -> Test:
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
-    """Like ``_label``, for a declared field with the text ``a=b c=d`` (values may contain spaces)."""
+    """Returns a predicate for a ``label=`` filter on rows whose labels ``read`` returns as the text ``a=b c=d``."""
     needle = f" {value}" if open_end else f" {value} " if "=" in value else f" {value}="
     return lambda row, ctx: needle in f" {read(row, ctx)} "
 
 
 class _Haystack:
-    """Lazily built search text of each row.
+    """Cache of the text that the filter searches in each row of a list.
 
     Rows are immutable, so texts are cached by row identity; the row is kept alive so that its ``id`` is not reused.
-    Only time-independent text is included.
+    Columns that change over time, such as age and CPU, are left out.
     """
 
     def __init__(self, spec: TableSpec[Any]) -> None:
@@ -342,7 +363,7 @@ class _Haystack:
         self._ctx: RenderContext | None = None
 
     def of(self, row: Any, ctx: RenderContext) -> tuple[str, str]:
-        """Returns the row's text and its lowercase form."""
+        """Returns the text that the filter searches in ``row``, as is and in lowercase."""
         if ctx is not self._ctx:
             self._ctx = ctx
             self._invalidate(ctx.snapshot)
@@ -357,7 +378,7 @@ class _Haystack:
         return whole, lowered
 
     def _invalidate(self, snapshot: Snapshot) -> None:
-        """Clears the cache if a kind that the texts depend on has changed."""
+        """Clears the cached row texts if objects that they mention, such as nodes, have changed."""
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         if len(maps) != len(self._maps) or any(new is not old for new, old in zip(maps, self._maps, strict=True)):
@@ -368,7 +389,6 @@ class _Haystack:
         return self._spec is spec
 
     def test(self, matcher: Callable[[str, str], bool]) -> Test:
-        """Returns a predicate that applies ``matcher`` to a row's text."""
         of = self.of
         return lambda row, ctx: matcher(*of(row, ctx))
 

@@ -1,4 +1,4 @@
-"""History of the ``:`` line, browsed with up and down and saved in the state directory."""
+"""History of the ``:`` command prompt, browsed with the arrow keys and saved in the state directory."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ def is_safe_to_store(line: str) -> bool:
 
 
 class CommandHistory:
-    """Unique lines, oldest first. I/O errors are ignored."""
+    """History of commands entered at the ``:`` prompt, without duplicates. Errors saving or loading it are ignored."""
 
     def __init__(self, path: Path | None = None) -> None:
-        """With ``path`` ``None``, the history is in memory only (demo, tests)."""
+        """Loads the history from the file ``path``. Without a path, it is kept only in memory (demo, tests)."""
         self._path = path
         self._lines = self._read()
         self._at = len(self._lines)
@@ -37,7 +37,7 @@ class CommandHistory:
 
     @property
     def lines(self) -> tuple[str, ...]:
-        """All lines, oldest first."""
+        """All recorded commands, oldest first."""
         return tuple(self._lines)
 
     def add(self, line: str) -> None:
@@ -50,17 +50,17 @@ class CommandHistory:
 
     @property
     def browsing(self) -> bool:
-        """Whether an earlier line is being shown."""
+        """Whether the prompt currently shows a command recalled from the history."""
         return self._at < len(self._lines)
 
     def reset(self) -> None:
-        """Starts a new line."""
+        """Stops browsing the history, ready for a new line."""
         self._at, self._draft = len(self._lines), ""
 
     def walk(self, step: int, typed: str) -> str | None:
         """Returns the previous (-1) or next (1) line that starts with the text typed before browsing began.
 
-        After the newest comes that text itself; ``None`` at either end.
+        Stepping past the newest line returns the typed text. Returns ``None`` at either end.
         """
         if not self.browsing:
             self._draft = typed

@@ -1,4 +1,4 @@
-"""Finds the form that a docker command fills in."""
+"""Finds the form that corresponds to a docker command."""
 
 from __future__ import annotations
 
@@ -18,24 +18,24 @@ def _words(text: str) -> tuple[str, ...]:
 
 
 def has_form(text: str) -> bool:
-    """Returns whether a docker command's verb has a form."""
-    from tui.forms.registry import BY_WORDS
+    """Returns whether dnet-tui has a form for the docker subcommand in ``text``, such as ``service create``."""
+    from tui.forms.registry import BY_SUBCOMMAND
 
     words = _words(text[docker_start(text)[0] :])
-    return len(words) == 2 and (words[0], words[1]) in BY_WORDS
+    return len(words) == 2 and (words[0], words[1]) in BY_SUBCOMMAND
 
 
 def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
-    """Returns the location of the form prefilled from a line, or an error message."""
+    """Returns the location that opens a form prefilled from a typed docker command, or an error message."""
     from backends.change.cli.environment import CommandEnvironment
-    from tui.forms.registry import BY_WORDS, form, form_location
+    from tui.forms.registry import BY_SUBCOMMAND, form, form_location
     from tui.forms.values import pasted_line
 
     line = text[docker_start(text)[0] :].strip()
     if "docker" not in line.split()[:4]:
         line = f"docker {line}"
     words = _words(line)
-    name = BY_WORDS.get((words[0], words[1])) if len(words) == 2 else None
+    name = BY_SUBCOMMAND.get((words[0], words[1])) if len(words) == 2 else None
     if name is None:
         return "This command has no form."
     engine = line_ctx.snapshot.engine
@@ -48,5 +48,5 @@ def form_location_of(text: str, line_ctx: LineContext) -> Location | str:
         return "The form needs the name of the object: type it first."
     key = spec.key_of(pasted.request, line_ctx.snapshot)
     if key is None:
-        return f"{pasted.request.arguments[0]} is not there."
+        return f"{pasted.request.arguments[0]} does not exist."
     return form_location(name, key, line)

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 
 def nearest(word: str, choices: Iterable[str]) -> str:
-    """Returns `` Did you mean X?`` with a leading space, or an empty string if nothing is close."""
+    """Returns " Did you mean X?" for the choice closest to a misspelled ``word``; empty if none is close."""
     candidates = list(dict.fromkeys(choices))
     longer = [candidate for candidate in candidates if word and candidate.startswith(word)]
     if longer:

@@ -1,4 +1,4 @@
-"""Completes local paths, for values that the client reads, or that a local engine reads."""
+"""Tab completion of local file paths at the ``:`` prompt."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ from backends.model import Snapshot
 MAX_SCANNED, MAX_SUGGESTED = 2000, 50
 
 
-def paths(typed: str) -> tuple[tuple[str, str], ...]:
+def paths(typed: str, suffixes: tuple[str, ...] = ()) -> tuple[tuple[str, str], ...]:
     """Returns (path, type) for the entries that start with ``typed``; directories end in a slash.
 
-    Empty if the directory cannot be read. A leading ``~`` is expanded here, because nothing expands it later.
+    With ``suffixes``, only files with one of them are returned, ahead of the directories. Empty if the directory cannot
+    be read. A leading ``~`` is expanded here, because nothing expands it later.
     """
     head, slash, name = typed.rpartition("/")
     if head.startswith("~"):
@@ -30,12 +31,15 @@ def paths(typed: str) -> tuple[tuple[str, str], ...]:
                 if not entry.name.startswith(name) or (entry.name.startswith(".") and not name.startswith(".")):
                     continue
                 is_folder = entry.is_dir()
+                if suffixes and not is_folder and not entry.name.lower().endswith(suffixes):
+                    continue
                 matches.append(
-                    (f"{head}{slash}{entry.name}{'/' if is_folder else ''}", "folder" if is_folder else "file")
+                    (f"{head}{slash}{entry.name}{'/' if is_folder else ''}", "directory" if is_folder else "file")
                 )
     except (OSError, ValueError):
         return ()
-    return tuple(sorted(matches)[:MAX_SUGGESTED])
+    matches.sort(key=lambda match: (bool(suffixes) and match[1] == "directory", match))
+    return tuple(matches[:MAX_SUGGESTED])
 
 
 def is_local_engine(endpoint: str, snapshot: Snapshot) -> bool:

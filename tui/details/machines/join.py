@@ -1,4 +1,4 @@
-"""Machines that are to join the swarm: the table of checks, the problems to fix, the progress of joins."""
+"""Renders the join page: the checks of each candidate machine, problems to fix, and join progress."""
 
 from __future__ import annotations
 
@@ -49,15 +49,15 @@ _CONFIGURABLE_PORTS = MappingProxyType({"managers' port": ("/tcp", 0, "2377/tcp"
 
 @dataclass(frozen=True, slots=True)
 class Candidates:
-    """State of the join page."""
+    """State of the page that joins new machines to the swarm: the machines, the cursor and the input line."""
 
     rows: Sequence[JoinCandidate]
     at: int = 0
     """Index of the row under the cursor."""
     edit: LineEdit | None = None
-    """The machine being typed; ``None`` while the list has focus."""
+    """The input line for adding a machine; ``None`` while the list has focus."""
     problem: str = ""
-    """Error in the typed machine."""
+    """Validation error for the input line."""
     suggestions: Sequence[str] = ()
     """Hosts from ssh_config that match the typed text."""
     hidden: bool = False
@@ -65,17 +65,17 @@ class Candidates:
 
 
 def status_line(row: JoinCandidate, short: bool = False) -> Line:
-    """Returns a status such as ``● ready to join``; one word with ``short``."""
+    """Formats a machine's join status, such as ``● ready to join``; ``short`` abbreviates it."""
     stops = sum(check.state in (CheckState.STOP, CheckState.FAIL) for check in row.checks)
     statuses = {
         "ready": ("ok", "ok", "ready to join"),
-        "mend": ("fail", "err", f"{plural(stops, 'problem')}"),
+        "failed checks": ("fail", "err", f"{plural(stops, 'problem')}"),
         "refused": ("fail", "err", "cannot join"),
-        "asking": ("changing", "chg", "asking"),
+        "checking": ("changing", "chg", "checking"),
         "joining": ("changing", "chg", "joining"),
         "joined": ("ok", "ok", "joined"),
         "pending": ("look", "warn", "no result yet"),
-        "gave up": ("fail", "err", "gave up"),
+        "gave up": ("fail", "err", "join failed"),
         "failed": ("fail", "err", "not joined"),
         "ended": ("ended", "muted", "attempt ended"),
     }
@@ -83,16 +83,16 @@ def status_line(row: JoinCandidate, short: bool = False) -> Line:
     if row.join_when_ready:
         word = "joins when ready"
     if short:
-        word = {"refused": "no", "pending": "pending", "gave up": "gave up", "failed": "failed"}.get(
+        word = {"refused": "no", "pending": "pending", "gave up": "failed", "failed": "failed"}.get(
             row.status, word.split()[0]
         )
-        word = f"{stops} wrong" if row.status == "mend" else "ended" if row.status == "ended" else word
+        word = f"{stops} to fix" if row.status == "failed checks" else "ended" if row.status == "ended" else word
     loud = tone if tone in ("err", "warn") else ""
     return ((f"{sym(symbol)} ", tone), (word, loud))
 
 
 def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[list[Line], int]:
-    """Returns the rows of the page at a width, and the index of the cursor row."""
+    """Renders the join page, ``cells`` columns wide. Returns its rows and the index of the row with the cursor."""
     out: list[Line] = [BLANK]
     if candidates.edit is not None:
         out += _input_rows(candidates, cells)
@@ -122,22 +122,22 @@ def _input_rows(candidates: Candidates, cells: int) -> list[Line]:
     if candidates.problem:
         error_lines = wrap(f"{sym('fail')} {candidates.problem}", max(20, cells - 12))
         return [*out, *(line(" " * 12, (text, "err")) for text in error_lines), BLANK]
-    hint = "user@host, or a Host of ~/.ssh/config"
+    hint = "user@host, or a Host from ~/.ssh/config"
     if candidates.suggestions:
-        hint = "tab takes " + "  ".join(candidates.suggestions[:6])
+        hint = "tab completes " + "  ".join(candidates.suggestions[:6])
     return [*out, cut_line(line(" " * 12, (hint, "muted")), cells), BLANK]
 
 
 def _empty_rows(ctx: RenderContext, cells: int) -> list[Line]:
     intro = (
-        "Checked over SSH: the engine, clock and name of the machine, and whether the ports of a swarm are open both "
-        "ways. It is not changed until you join it. The token never appears in a command line or a file."
+        "The machine's engine, clock and name are checked over SSH, as are the swarm ports in both directions. "
+        "Nothing is changed until you join it. The token never appears in a command line or a file."
     )
     return [((f"  {text}", "muted"),) for text in wrap(intro, max(20, min(96, cells - 4)))]
 
 
 def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
-    first, role = (24, 10) if wide else (17, 8)
+    first, role = (24, 10) if wide else (16, 8)
     out: list[Span] = [("  " + "MACHINE".ljust(first) + "ROLE".ljust(role), "muted")]
     for id, long, short, many, few in _COLUMNS:
         port = _check_id(rows[0], id).partition("/")[0] if id in _CONFIGURABLE_PORTS else ""
@@ -147,9 +147,10 @@ def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
 
 
 def _check_id(row: JoinCandidate, column: str) -> str:
-    """Returns the ID of the check that a column shows.
+    """Returns the ID of the pre-join check that belongs in a table column, such as ``2377/tcp``.
 
-    The manager and overlay ports are configurable; they are the first and the last that are tested.
+    The manager and overlay ports are configurable, so they are identified by position: the first TCP port and the last
+    UDP port tested.
     """
     if column not in _CONFIGURABLE_PORTS:
         return column
@@ -159,7 +160,7 @@ def _check_id(row: JoinCandidate, column: str) -> str:
 
 
 def _row(row: JoinCandidate, selected: bool, ctx: RenderContext, wide: bool, cells: int) -> Line:
-    first, role = (24, 10) if wide else (17, 8)
+    first, role = (24, 10) if wide else (16, 8)
     checks = {check.id: check for check in row.checks}
     name_style = "strong bold" if selected else ""
     out: list[Span] = [(f"{sym('cursor')} " if selected else "  ", "accent")]
@@ -187,13 +188,13 @@ def _cell(check: Check | None, wide: bool, row: JoinCandidate, ctx: RenderContex
 
 
 def _detail_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
-    """Check results of the machine under the cursor, the worst first."""
+    """Renders the pre-join check results of the selected machine, worst first, and its progress if it is joining."""
     if row.progress is not None:
         findings = _findings(row, cells)
         return [*joining_rows(row, ctx, cells), *([BLANK, *findings] if findings else [])]
     name = row.name if row.name == row.text else f"{row.name}, {row.preflight.login or row.text}"
     go = ctx.keys.get("join.go", "^s")
-    notes = {"mend": "to fix, in this order", "refused": "why it cannot join", "ready": f"{go} joins it"}
+    notes = {"failed checks": "to fix, in this order", "refused": "why it cannot join", "ready": f"{go} to join"}
     out = [rule(name, notes.get(row.status, ""), cells), BLANK]
     findings = _findings(row, cells)
     if findings:
@@ -206,7 +207,7 @@ def _detail_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
 
 
 def _matrix(row: JoinCandidate, cells: int) -> list[Line]:
-    """Reachability of each port between the machine and each node, in both directions."""
+    """Renders a table of which ports are reachable between a joining machine and each node, in both directions."""
     results = row.preflight.ports
     if results is None or not results.probes:
         return []
@@ -215,7 +216,7 @@ def _matrix(row: JoinCandidate, cells: int) -> list[Line]:
         f"{port} {protocol.upper()}" if port == GOSSIP_PORT or protocol == "udp" else f"{port}"
         for port, protocol in ports
     ]
-    out = [BLANK, rule("From each node", "there, back", cells), BLANK]
+    out = [BLANK, rule("Ports by node", "inbound, outbound", cells), BLANK]
     out.append(cut_line((("  " + "NODE".ljust(16) + "".join(head.ljust(11) for head in heads), "muted"),), cells))
     for node in dict.fromkeys(p.node for p in results.probes):
         own = {(p.port, p.protocol, p.inbound): p for p in results.probes if p.node == node}
@@ -262,12 +263,12 @@ def _findings(row: JoinCandidate, cells: int) -> list[Line]:
             out.append(line(head if index == 0 else " " * 14, text))
         if check.fix:
             number += 1
-            shown = line(" " * 14, (f"{number} ", "strong bold"), ("copies  ", "muted"), (check.fix, "accent"))
+            shown = line(" " * 14, (f"{number} ", "strong bold"), ("copy    ", "muted"), (check.fix, "accent"))
             out += wrap_line(shown, cells, indent=24)
     return out
 
 
 def fixes(row: JoinCandidate) -> tuple[str, ...]:
-    """Commands that fix problems, by the number shown before them."""
+    """Returns the shell commands suggested for a machine's failed pre-join checks, in on-screen order."""
     fixable = [check for check in row.checks if check.message and check.fix]
     return tuple(check.fix for check in sorted(fixable, key=lambda one: _ORDER.get(one.state, 5)))

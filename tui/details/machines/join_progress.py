@@ -1,4 +1,4 @@
-"""Progress of a join: its steps, its result, and the options while it is pending."""
+"""Renders the progress of a machine joining the swarm: its steps, its result, and the user's options."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _STEP_LABELS = MappingProxyType(
 
 
 def rule(title: str, note: str, cells: int) -> Line:
-    """A thin rule with a title, and a note at its right end."""
+    """Returns a thin horizontal rule with a title and a right-aligned note."""
     tail = f" {note} ──" if note else ""
     head = f"── {title} "
     tail = "" if line_width(((head + tail, ""),)) > cells else tail
@@ -35,7 +35,7 @@ def rule(title: str, note: str, cells: int) -> Line:
 
 
 def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
-    """Progress of a join: its steps, its result, the options."""
+    """Renders the steps and the result of a machine's attempt to join the swarm, and the available actions."""
     progress = row.progress
     assert progress is not None
     out = [rule("Joining", row.name, cells), BLANK, *_steps(row, cells), BLANK]
@@ -59,17 +59,17 @@ def joining_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
 
 
 def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Line]:
-    """State of a pending join, and the options."""
+    """Renders the user's options when a machine's join is pending or has timed out, and the machine's state."""
     progress = row.progress
     if progress is None:
         return []
     since = duration(max(0, int(ctx.now - progress.started_at)))
-    node_state = progress.node_state or "no answer yet"
+    node_state = progress.node_state or "no response yet"
     host, _, port = progress.remote.rpartition(":")
-    end = f"cancels the join: docker swarm leave --force on {row.name}; it is a plain engine again"
+    end = f"cancel the join: docker swarm leave --force on {row.name}; it becomes standalone again"
     options: tuple[tuple[str, str], ...] = (
         ("1", end),
-        ("2", f"rotates the {progress.role} token: the join can no longer succeed, wherever {row.name} is"),
+        ("2", f"rotate the {progress.role} token: blocks the join, even if {row.name} is unreachable"),
         ("", f"or open {port}/tcp on {host} for it: it keeps trying for up to a minute and then joins by itself"),
     )
     if progress.phase is JoinPhase.GAVE_UP:
@@ -84,8 +84,8 @@ def pending_rows(row: JoinCandidate, ctx: RenderContext, cells: int) -> list[Lin
     return [
         *out,
         BLANK,
-        line(("  there     ", "muted"), (f"{sym('look')} ", "warn"), f"{node_state}, for {since}", (checked, "muted")),
-        line(("  here      ", "muted"), f"no node {row.name} in the list"),
+        line(("  machine   ", "muted"), (f"{sym('look')} ", "warn"), f"{node_state}, for {since}", (checked, "muted")),
+        line(("  swarm     ", "muted"), f"{row.name} is not listed as a node"),
     ]
 
 
@@ -118,7 +118,7 @@ def _steps(row: JoinCandidate, cells: int) -> list[Line]:
 
 
 def command_rows(row: JoinCandidate, cells: int) -> list[Line]:
-    """Returns the equivalent docker command; empty before the join has started."""
+    """Renders the ``docker swarm join`` command for a machine; empty until the machine has started to join."""
     if row.progress is None or not row.progress.command:
         return []
     note = "Any machine with the token can join; it never appears in a log, the journal or a process list."

@@ -1,4 +1,4 @@
-"""Page that edits a node's SSH settings: the form, and where the current login comes from."""
+"""Renders the page for editing a node's SSH settings: the form, and where each current setting comes from."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.text.fit import cut_line, fit, wrap, wrap_line
 from tui.text.span import BLANK, Line, line
 
 if TYPE_CHECKING:
-    from backends.ssh.report import Reach
+    from backends.ssh.report import NodeAccessStatus
     from backends.ssh.target import SshTarget
 
 #: Width of the form's labels.
@@ -28,30 +28,33 @@ _LABEL = 9
 _SOURCE, _ROOMY = 20, 48
 _LABELS = {"host": "Host", "port": "Port", "user": "User", "key": "Key", "jump": "Jump", "socket": "Socket"}
 _LABELS |= {"sudo": "Sudo", "name": "For"}
-_DEFAULTS = {"jump": "directly", "socket": "/var/run/docker.sock", "key": "the agent's, then ~/.ssh/id_*"}
+_DEFAULTS = {"jump": "direct", "socket": "/var/run/docker.sock", "key": "SSH agent, then ~/.ssh/id_*"}
 
 
 @dataclass(frozen=True, slots=True)
 class MappingForm:
-    """State of the form."""
+    """State of the form that edits a node's SSH settings."""
 
     draft: MappingDraft
     saved: MappingDraft
     at: int
-    """Index of the field under the cursor; one past the last is the button."""
+    """Index of the field under the cursor. The index after the last field selects the button."""
     edit: LineEdit
     names: Sequence[str]
-    """Names that the entry may have."""
+    """Names under which the node's settings can be saved in the configuration file."""
     path: str
     active: bool = True
     target: SshTarget | None = None
-    """Login in use: its values are shown in empty fields."""
+    """The SSH settings currently in effect, shown as placeholders in empty fields."""
     hostname: str = ""
     save_key: str = "^s"
 
 
 def form_rows(form: MappingForm, cells: int) -> tuple[list[Line], list[int]]:
-    """Returns the form's rows at a width, and the first row of each field and of the button."""
+    """Renders the SSH settings form at a width of ``cells``.
+
+    Returns the rows, and the index of the first row of each field. The last index is that of the Save button.
+    """
     facts = {fact.field: fact for fact in form.target.facts} if form.target is not None else {}
     defaults = {field: fact.value for field, fact in facts.items()}
     rows: list[Line] = [BLANK]
@@ -74,7 +77,7 @@ def form_rows(form: MappingForm, cells: int) -> tuple[list[Line], list[int]]:
         rows += _wrapped(text, cells, "muted")
     rows += [*_wrapped("Passwords and passphrases are never stored.", cells, "faint"), BLANK]
     by_hand = ssh_line(form.draft, form.target, form.hostname)
-    return [*rows, (("Equal command", "strong bold"),), *_wrapped(by_hand, cells)], starts
+    return [*rows, (("Equivalent command", "strong bold"),), *_wrapped(by_hand, cells)], starts
 
 
 def _wrapped(text: str, cells: int, style: str = "") -> list[Line]:
@@ -108,7 +111,10 @@ def _field(
 
 
 def _below(form: MappingForm, field: str, selected: bool, changed: bool, cells: int) -> list[Line]:
-    """Returns a field's error, old value or help; at least one row, so that the layout does not jump."""
+    """Returns the text below a form field: its error, old value or help.
+
+    There is always at least one row, so that the layout does not jump.
+    """
     error = problem(form.draft, field)
     if error:
         rows = wrap(f"{sym('fail')} {error}", max(10, cells - _LABEL))
@@ -118,7 +124,7 @@ def _below(form: MappingForm, field: str, selected: bool, changed: bool, cells: 
 
 
 def _choice(form: MappingForm, field: str, value: str, selected: bool, room: int) -> Line:
-    labels = {"": "general setting", "yes": "yes", "no": "no"}
+    labels = {"": "global setting", "yes": "yes", "no": "no"}
     options = [(one, labels[one]) for one in SUDO] if field == "sudo" else [(name, name) for name in form.names]
     style = "strong on_fieldf" if selected else "on_field"
     shown = next((word for one, word in options if one == value), value)
@@ -136,21 +142,29 @@ def _source(field: str, value: str, facts: Mapping[str, object]) -> str:
 
 def _help(field: str) -> str:
     return {
-        "host": "name or address; empty takes the node's own",
-        "port": "1 to 65535; empty as in ssh_config",
-        "user": "login name; empty as in ssh_config",
-        "key": "path of a private key; no other is tried then",
-        "jump": "[user@]host[:port], several with commas; none connects directly",
-        "socket": "path of the engine's socket there",
-        "sudo": "runs sudo -n docker system dial-stdio there",
-        "name": "this node, or all like it",
+        "host": "name or address; empty uses the node's own",
+        "port": "1 to 65535; empty uses ssh_config",
+        "user": "login name; empty uses ssh_config",
+        "key": "path of a private key; no other key is then tried",
+        "jump": "[user@]host[:port], comma-separated; none connects directly",
+        "socket": "path of the engine's socket on the node",
+        "sudo": "runs sudo -n docker system dial-stdio on the node",
+        "name": "this node, or all similar ones",
     }[field]
 
 
 def login_rows(
-    node: Node, reach: Reach | None, tested: Reach | None, trying: str, ctx: RenderContext, cells: int
+    node: Node,
+    reach: NodeAccessStatus | None,
+    tested: NodeAccessStatus | None,
+    trying: str,
+    ctx: RenderContext,
+    cells: int,
 ) -> list[Line]:
-    """Returns where a node's current login comes from, below the result of testing the draft."""
+    """Renders a node's current SSH login and where each setting comes from, such as ssh_config.
+
+    If the unsaved settings have been tested, that result (``tested``) is shown first.
+    """
     sheet = Sheet(ctx, cells, label=11)
     if trying:
         sheet.text((f"{sym('changing')} ", "chg"), trying)
@@ -160,7 +174,7 @@ def login_rows(
     sheet.fact("now", reached_line(node, ctx))
     used = reach.link.target if reach is not None and reach.link is not None else None
     if reach is None or (used is None and not reach.targets):
-        sheet.text(("Not needed so far; ", "muted"), (ctx.hint("t"), "strong bold"), (" connects.", "muted"))
+        sheet.text(("Not connected yet; ", "muted"), (ctx.hint("t"), "strong bold"), (" to connect.", "muted"))
         return list(sheet.lines)
     target = used or reach.targets[0]
     sheet.fact("login", address(target), (f"  {reach.link.login}" if reach.link is not None else "", "muted"))
@@ -168,9 +182,9 @@ def login_rows(
     sheet.fact("also tried", (", ".join(others), "muted"))
     if reach.problem is not None:
         sheet.fact("why", (str(reach.problem), "err"))
-        sheet.fact("to fix it", reach.problem.hint)
+        sheet.fact("fix", reach.problem.hint)
     for message in reach.skipped:
-        sheet.fact("passed over", (message, "muted"))
+        sheet.fact("skipped", (message, "muted"))
     sheet.head("Sources", "the first one wins")
     sheet.rows += facts_grid(target, cells)[1:]
     if reach.steps:
@@ -180,14 +194,14 @@ def login_rows(
     if reach.note:
         sheet.text((reach.note, "muted"))
     sheet.gap()
-    sheet.text(("A refused login is not retried by itself: servers ban for that.", "muted"))
+    sheet.text(("A refused login is not retried automatically: servers may ban repeated attempts.", "muted"))
     return list(sheet.lines)
 
 
-def _tested(sheet: Sheet, tested: Reach) -> None:
-    sheet.head("Test of this draft")
+def _tested(sheet: Sheet, tested: NodeAccessStatus) -> None:
+    sheet.head("Connection test")
     if tested.problem is None:
-        sheet.text((f"{sym('ok')} ", "ok"), f"The engine answers: {tested.how}.")
+        sheet.text((f"{sym('ok')} ", "ok"), f"The engine responds: {tested.how}.")
     else:
         sheet.text((f"{sym('fail')} ", "err"), str(tested.problem), hang=2)
         sheet.text((tested.problem.hint, "muted"), indent=2)

@@ -1,4 +1,4 @@
-"""SSH access to each node: a short status for lists, a message for pinned rows, and full details."""
+"""Formats the SSH connection to each node: a short status for lists, a note below a list, and full details."""
 
 from __future__ import annotations
 
@@ -22,14 +22,19 @@ from tui.text.span import Line, Span, line, plain
 
 if TYPE_CHECKING:
     from backends.ssh.questions import Question
-    from backends.ssh.report import Reach
+    from backends.ssh.report import NodeAccessStatus
     from backends.ssh.target import SshTarget
 
 #: What a node is waiting for, by kind of prompt.
-_AWAITED = {"passphrase": "a passphrase", "password": "a password", "prompt": "an answer", "host key": "its host key"}
+_AWAITED = {
+    "passphrase": "a passphrase",
+    "password": "a password",
+    "prompt": "an answer",
+    "host key": "host key approval",
+}
 #: Display text for each method of reaching the engine after login.
 _ENGINE_ACCESS = {
-    "ssh": "its socket, forwarded",
+    "ssh": "forwarded socket",
     "ssh, dial-stdio": "docker system dial-stdio",
     "ssh, with sudo": "sudo -n docker system dial-stdio",
 }
@@ -45,9 +50,9 @@ def reached_line(node: Node, ctx: RenderContext) -> Line:
         return state("ready", "this engine")
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
     if link is None:
-        return (("through the managers", "muted"),)
+        return (("via the managers", "muted"),)
     if _phase(reach) == "asking":
-        return ((f"{sym('look')} waits for {awaited_input(reach, ctx)}", "warn"),)
+        return ((f"{sym('look')} needs {awaited_input(reach, ctx)}", "warn"),)
     if link.state is LinkState.LIVE:
         return state("ready", _connection_label(link, reach, ctx))
     if link.state is LinkState.CONNECTING or (link.state is LinkState.DENIED and _phase(reach) == "opening"):
@@ -56,8 +61,10 @@ def reached_line(node: Node, ctx: RenderContext) -> Line:
 
 
 def reached_text(node: Node, ctx: RenderContext) -> str:
-    """Returns ``reached_line`` without its symbol, followed by the login, its source and the access method, or the
-    problem.
+    """Returns a node's connection status as plain text.
+
+    For a connected node, appends the SSH login, where that login is configured, and how the engine is accessed. For any
+    other node, appends the error.
     """
     status = plain(reached_line(node, ctx))
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
@@ -70,12 +77,12 @@ def reached_text(node: Node, ctx: RenderContext) -> str:
     if reach is None or reach.link is None:
         return status
     target = reach.link.target
-    via = f" through {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
+    via = f" via {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
     parts = (f"{address(target)}{via}", f"from {_origin(target)}", _ENGINE_ACCESS.get(reach.how, reach.how))
     return f"{status}: {'; '.join(part for part in parts if part and part != 'from ')}"
 
 
-def trouble_line(link: Link, reach: Reach | None, ctx: RenderContext) -> Line:
+def trouble_line(link: Link, reach: NodeAccessStatus | None, ctx: RenderContext) -> Line:
     """Returns why a node is unreachable, short enough for a column."""
     problem = reach.problem if reach is not None else None
     match problem:
@@ -90,23 +97,23 @@ def trouble_line(link: Link, reach: Reach | None, ctx: RenderContext) -> Line:
         case AuthRefused():
             return state("refused", "login refused")
         case PermissionRefused():
-            return state("refused", "engine forbidden")
+            return state("refused", "access denied")
     if link.state is LinkState.DENIED:
         return state("refused", link.problem or "refused")
     since = age(link.fresh or link.since, ctx.now)
     if link.state is LinkState.STALE or isinstance(problem, TimedOut):
-        return state("unknown", f"no answer, {since}" if since else "no answer")
-    return state("unreachable", "not reached" if problem is not None else link.problem or "not reached")
+        return state("unknown", f"no response, {since}" if since else "no response")
+    return state("unreachable", "unreachable" if problem is not None else link.problem or "unreachable")
 
 
-def awaited_input(reach: Reach | None, ctx: RenderContext) -> str:
-    """Returns what a node is waiting for: ``a passphrase``, ``an answer``."""
+def awaited_input(reach: NodeAccessStatus | None, ctx: RenderContext) -> str:
+    """Returns the kind of input that a node's login is waiting for, e.g. ``a passphrase`` or ``an answer``."""
     question = question_of(reach, ctx)
     return _AWAITED.get(question.kind, "an answer") if question is not None else "an answer"
 
 
-def question_of(reach: Reach | None, ctx: RenderContext) -> Question | None:
-    """Returns the open prompt that a node is waiting for."""
+def question_of(reach: NodeAccessStatus | None, ctx: RenderContext) -> Question | None:
+    """Returns the unanswered SSH prompt, such as for a password, that a node's login is waiting for, if any."""
     if reach is None or reach.link is None or _phase(reach) != "asking":
         return None
     hops = (*reach.link.target.jump, reach.link.target)
@@ -126,22 +133,22 @@ def _is_about(question: Question, target: SshTarget) -> bool:
 
 
 def logins_waiting(ctx: RenderContext) -> int:
-    """Counts logins that are waiting for input; a prompt counts once for every node that needs it."""
+    """Counts the SSH logins waiting for user input. A prompt shared by several nodes counts once per node."""
     nodes = [question_of(reach, ctx) for reach in ctx.reach.values()] if ctx.ssh_prompts else []
     return sum(max(1, count, nodes.count(question)) for question, count in ctx.ssh_prompts)
 
 
 def is_stale(node_id: str, ctx: RenderContext) -> bool:
-    """True for a node whose data is stale: its engine no longer responds, or access is denied."""
+    """True if a node's data is stale because its engine no longer responds or access is denied."""
     link = ctx.snapshot.links.get(node_id)
     return link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING)
 
 
-def _phase(reach: Reach | None) -> str:
+def _phase(reach: NodeAccessStatus | None) -> str:
     return str(reach.link.phase) if reach is not None and reach.link is not None else ""
 
 
-def _connection_label(link: Link, reach: Reach | None, ctx: RenderContext) -> str:
+def _connection_label(link: Link, reach: NodeAccessStatus | None, ctx: RenderContext) -> str:
     if reach is None or reach.link is None:
         return link.endpoint
     target = reach.link.target
@@ -155,7 +162,7 @@ def _connection_label(link: Link, reach: Reach | None, ctx: RenderContext) -> st
 
 
 def host_label(host: str, ctx: RenderContext) -> str:
-    """Returns the node name of a host if it is a swarm node, else the host."""
+    """Returns the name of the swarm node whose address or hostname is ``host``, or ``host`` if there is none."""
     return next((n.name for n in ctx.snapshot.nodes.values() if host in (n.address, n.hostname)), host)
 
 
@@ -163,44 +170,44 @@ def host_label(host: str, ctx: RenderContext) -> str:
 
 
 def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
-    """Returns (sort rank, why a node could not be queried, key hint).
+    """Builds the note below a list that explains why a node's data is missing, as (sort rank, message, key hint).
 
-    Prompts rank first, then errors, then stale data. ``cached`` describes what is still known about it (``5
-    containers``), or is empty.
+    Nodes waiting for user input sort first, then errors, then stale data. ``cached`` describes the node's cached data,
+    such as ``5 containers``, or is empty.
     """
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
     if link is None:
-        return 4, _row("unknown", "muted", node.name, "not asked yet"), ()
+        return 4, _row("unknown", "muted", node.name, "not connected yet"), ()
     if _phase(reach) == "asking":
         return (
             0,
-            _row("look", "warn", node.name, f"waits for {awaited_input(reach, ctx)}"),
-            _keys(ctx, ("A", "opens it")),
+            _row("look", "warn", node.name, f"needs {awaited_input(reach, ctx)}"),
+            _keys(ctx, ("A", "open")),
         )
     if link.state is LinkState.CONNECTING:
         return 3, _row("changing", "chg", node.name, "connecting"), ()
     problem = reach.problem if reach is not None else None
     if isinstance(problem, HostKeyChanged):
-        why = "not asked: its host key has changed."
-        return 1, _row("fail", "err", node.name, why), _keys(ctx, ("K", "shows the keys"))
+        why = "not connected: its host key has changed."
+        return 1, _row("fail", "err", node.name, why), _keys(ctx, ("K", "show keys"))
     if isinstance(problem, HostKeyUnknown):
         return (
             1,
-            _row("fail", "err", node.name, "not asked: its host key is not known here."),
-            _keys(ctx, ("t", "asks")),
+            _row("fail", "err", node.name, "not connected: its host key is unknown."),
+            _keys(ctx, ("t", "verify")),
         )
     if link.state is LinkState.STALE:
         when = link.fresh or link.since
         verb = "is" if cached.startswith("1 ") else "are"
         old = f" Its {cached}, as of {clock(when, ctx.now)}, {verb} dimmed." if cached else ""
         since = duration(int(max(0.0, ctx.now - when)))
-        return 2, _row("unknown", "muted", node.name, f"no answer for {since}.{old}"), _keys(ctx, ("t", "tries now"))
-    why = _as_clause(str(problem or link.problem) or "no answer")
-    return 1, _row("fail", "err", node.name, f"not asked: {why}"), _keys(ctx, ("t", "tries again"))
+        return 2, _row("unknown", "muted", node.name, f"no response for {since}.{old}"), _keys(ctx, ("t", "retry now"))
+    why = _as_clause(str(problem or link.problem) or "no response")
+    return 1, _row("fail", "err", node.name, f"unreachable: {why}"), _keys(ctx, ("t", "retry"))
 
 
 def _as_clause(text: str) -> str:
-    """Turns a sentence into a clause; a name at its start keeps its case."""
+    """Removes a sentence's final period and lowercases a leading "The", "It" or similar, to embed it in another."""
     first = text.partition(" ")[0]
     clause = text[:1].lower() + text[1:] if first in ("The", "It", "No", "There", "This") else text
     return clause.removesuffix(".")
@@ -214,17 +221,17 @@ def _row(symbol: str, tone: str, name: str, why: str) -> Line:
 
 
 def reach_block(sheet: Sheet, node: Node) -> None:
-    """Adds a node's access details: login and its source, key, engine access, and any failed attempts."""
+    """Adds the "Connection" section to a node's detail pane: SSH login, host key, engine access, failed attempts."""
     ctx = sheet.ctx
     link, reach = ctx.snapshot.links.get(node.id), ctx.reach.get(node.id)
     is_local = node.id == ctx.snapshot.node_id
-    keys = () if is_local or not ctx.ssh_enabled else _keys(ctx, ("s", "shell on it"), ("M", "mapping"))
-    sheet.head("Reached by", keys)
+    keys = () if is_local or not ctx.ssh_enabled else _keys(ctx, ("s", "shell"), ("M", "SSH settings"))
+    sheet.head("Connection", keys)
     if is_local or link is None or reach is None:
         sheet.fact("engine", reached_line(node, ctx))
         if link is not None:
             sheet.fact("why", link.problem)
-            sheet.fact("to fix it", link.hint)
+            sheet.fact("fix", link.hint)
         elif not is_local:
             sheet.text(("The managers report its tasks, but not its containers.", "muted"))
         return
@@ -240,14 +247,14 @@ def _keys(ctx: RenderContext, *pairs: tuple[str, str]) -> Line:
     return tuple(out)
 
 
-def _login(sheet: Sheet, node: Node, link: Link, reach: Reach) -> None:
+def _login(sheet: Sheet, node: Node, link: Link, reach: NodeAccessStatus) -> None:
     ctx = sheet.ctx
     report = reach.link
     live = link.state is LinkState.LIVE
     target = report.target if report is not None else reach.targets[0] if reach.targets else None
     status = reached_line(node, ctx)
     if target is not None:
-        via = f" through {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
+        via = f" via {', '.join(host_label(hop.host, ctx) for hop in target.jump)}" if target.jump else ""
         summary = (status[0], (" ", ""), (address(target), ""), (via, "muted")) if live else status
         sheet.fact("ssh", summary)
         if not live:
@@ -257,10 +264,10 @@ def _login(sheet: Sheet, node: Node, link: Link, reach: Reach) -> None:
         sheet.fact("ssh", status)
     if not live:
         sheet.fact("why", str(reach.problem or link.problem))
-        sheet.fact("to fix it", reach.problem.hint if reach.problem is not None else link.hint)
+        sheet.fact("fix", reach.problem.hint if reach.problem is not None else link.hint)
         if link.next_try is not None and link.state is not LinkState.DENIED:
             left = max(0.0, link.next_try - ctx.now)
-            sheet.fact("next try", f"in {duration(left)}" if left >= 1 else "now")
+            sheet.fact("retry", f"in {duration(left)}" if left >= 1 else "now")
     if report is not None:
         sheet.fact("login", report.login)
         sheet.fact("key", (f"{report.fingerprint}, known" if report.fingerprint else ""))
@@ -268,13 +275,13 @@ def _login(sheet: Sheet, node: Node, link: Link, reach: Reach) -> None:
         sheet.fact("engine", _ENGINE_ACCESS.get(reach.how, reach.how))
         sheet.fact("", (reach.note, "muted"))
     for message in reach.skipped:
-        sheet.fact("passed over", (message, "muted"))
+        sheet.fact("skipped", (message, "muted"))
     if sheet.full and target is not None:
         sheet.rows += facts_grid(target, sheet.cells)
 
 
 def address(target: SshTarget) -> str:
-    """Returns ``deploy@10.20.1.21:22``, always with the port, since that is what users check here."""
+    """Formats an SSH target as ``deploy@10.20.1.21:22``. The port is always shown, so that users can check it."""
     host = f"[{target.host}]" if ":" in target.host else target.host
     return f"{target.user}@{host}:{target.port}"
 
@@ -285,7 +292,7 @@ def _origin(target: SshTarget) -> str:
 
 
 def facts_grid(target: SshTarget, cells: int) -> list[Line]:
-    """Each part of a login with its source, and the sources that were overruled."""
+    """Renders a table of SSH settings: each value, where it comes from, and which other sources it overrides."""
     rows: list[list[Line | str]] = [
         [((fact.field, "muted"),), fact.value or "none", ((fact.source, "muted"),), ((fact.also, "muted"),)]
         for fact in target.facts
@@ -293,15 +300,15 @@ def facts_grid(target: SshTarget, cells: int) -> list[Line]:
     return [(), *grid(("", "value", "source", "also set in"), rows, cells, cuts="lmrr")] if rows else []
 
 
-def _add_attempts(sheet: Sheet, reach: Reach) -> None:
+def _add_attempts(sheet: Sheet, reach: NodeAccessStatus) -> None:
     if reach.steps:
         sheet.head("Attempts")
         for row in step_rows(reach):
             sheet.text(row, hang=8)
 
 
-def step_rows(reach: Reach) -> list[Line]:
-    """``0.1 s  ✓ login  key ~/.ssh/id``: the attempts in order."""
+def step_rows(reach: NodeAccessStatus) -> list[Line]:
+    """Renders the connection attempts in order, one per row: ``0.1 s  ✓ login  key ~/.ssh/id``."""
     return [
         line(
             (f"{step.seconds:4.1f} s  ", "muted"),

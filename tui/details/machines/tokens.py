@@ -1,4 +1,4 @@
-"""Join tokens, the unlock key, autolock and certificates; secrets are hidden until requested. Pure."""
+"""Renders join tokens, the unlock key, autolock and certificates. Secrets are hidden until requested. No I/O."""
 
 from __future__ import annotations
 
@@ -26,25 +26,25 @@ _PREFIX = {WORKER: "SWMTKN-1-", MANAGER: "SWMTKN-1-", UNLOCK: "SWMKEY-1-"}
 
 
 @dataclass(frozen=True, slots=True)
-class Secrets:
-    """The currently revealed secret."""
+class RevealedToken:
+    """The join token or unlock key that is currently revealed on screen, if any."""
 
     which: str = ""
     """``worker``, ``manager`` or ``unlock``; empty if none is revealed."""
     value: str = field(default="", repr=False)
     until: float = 0.0
-    """Time at which it is hidden, in seconds since the epoch."""
+    """When the secret is hidden again, in seconds since the epoch."""
     problem: str = ""
-    """Error of the request."""
+    """Error message if the secret could not be fetched."""
 
 
-def tokens_rows(secrets: Secrets, ctx: RenderContext, cells: int) -> list[Line]:
-    """The page at a width."""
+def tokens_rows(secrets: RevealedToken, ctx: RenderContext, cells: int) -> list[Line]:
+    """Renders the page with the swarm's join tokens and unlock key, ``cells`` columns wide."""
     snapshot, shown = ctx.snapshot, partial(_key, ctx)
     address = join_address(snapshot)
     room = max(20, cells - 4)
     out: list[Line] = [BLANK]
-    warning = f"Whoever has a token and reaches {address or 'a manager'} can add a machine to this swarm."
+    warning = f"Anyone who has a token and can reach {address or 'a manager'} can add a machine to this swarm."
     out += [((f"  {text}", "strong bold"),) for text in wrap(warning, room)]
     if secrets.problem:
         out += [BLANK, *(((f"  {text}", "err"),) for text in wrap(f"{sym('fail')} {secrets.problem}", room))]
@@ -54,28 +54,28 @@ def tokens_rows(secrets: Secrets, ctx: RenderContext, cells: int) -> list[Line]:
     ):
         out += _secret(which, title, shown("show-" + name, show), secrets, ctx, cells)
         joins = command_line("docker swarm join --token •••", *filter(None, [address]))
-        out += _fact("line", line(joins, "   ", keys((shown("copy-" + name, copy), "copies it with the token"))), room)
+        out += _fact("command", line(joins, "   ", keys((shown("copy-" + name, copy), "copy with token"))), room)
     autolock = snapshot.swarm is not None and snapshot.swarm.autolock
     if autolock:
         out += _secret(UNLOCK, "To unlock a restarted manager", shown("show-unlock", "u"), secrets, ctx, cells)
-        out += _fact("copy", line(keys((shown("copy-unlock", "k"), "copies it unseen"))), room)
+        out += _fact("copy", line(keys((shown("copy-unlock", "k"), "copy without showing"))), room)
     out += _rotate(autolock, ctx, cells)
     out += _swarm(autolock, ctx, cells)
     return out
 
 
 def _key(ctx: RenderContext, name: str, default: str) -> str:
-    """The key of an action of the page, as shown."""
+    """Returns the label of the keyboard shortcut for the action ``tokens.<name>``, or ``default`` if it has none."""
     return ctx.keys.get(f"tokens.{name}", default)
 
 
-def _secret(which: str, title: str, show: str, secrets: Secrets, ctx: RenderContext, cells: int) -> list[Line]:
+def _secret(which: str, title: str, show: str, secrets: RevealedToken, ctx: RenderContext, cells: int) -> list[Line]:
     revealed = secrets.which == which
     left = max(0, min(round(SHOWN_FOR), round(secrets.until - ctx.now)))
     out: list[Line] = [BLANK, rule(title, f"shown, hides in {left} s" if revealed else "hidden", cells)]
     label = "key" if which == UNLOCK else "token"
     if not revealed:
-        text = line((_PREFIX[which] + DOTS, "muted"), "  ", keys((show, "shows it")))
+        text = line((_PREFIX[which] + DOTS, "muted"), "  ", keys((show, "show")))
         return [*out, *_fact(label, text, cells)]
     room = max(20, cells - 16)
     # A secret has no spaces to wrap at.
@@ -93,15 +93,15 @@ def _fact(label: str, value: Line, cells: int) -> list[Line]:
 def _rotate(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
     nodes = len(ctx.snapshot.nodes)
     room = max(20, cells - 4)
-    out: list[Line] = [BLANK, rule("Rotate", "creates a new one; the old one is invalid at once", cells)]
+    out: list[Line] = [BLANK, rule("Rotate", "creates a new one; the old one stops working immediately", cells)]
     shown = partial(_key, ctx)
     pairs = [(shown("rotate-worker", "r"), "worker token"), (shown("rotate-manager", "R"), "manager token")]
     pairs += [(shown("rotate-unlock", "U"), "unlock key")] if autolock else []
     out += _fact("key", line(keys(*pairs, (shown("authority", "A"), "certificate authority"))), room)
     stays = f"all {plural(nodes, 'node')}: tokens are needed only to join"
-    out += _fact("stays", line(stays), room)
+    out += _fact("unaffected", line(stays), room)
     ends = "the old token in scripts and notes, and joins in progress"
-    out += _fact("ends", line(ends), room)
+    out += _fact("invalidates", line(ends), room)
     return out
 
 
@@ -114,34 +114,37 @@ def _swarm(autolock: bool, ctx: RenderContext, cells: int) -> list[Line]:
         status = line(
             (f"{sym('check')} ", "ok"),
             "on: a restarted manager needs the unlock key   ",
-            keys((toggle_key, "turns it off")),
+            keys((toggle_key, "turn off")),
         )
     else:
-        status = line("off: a restarted manager needs no key   ", keys((toggle_key, "turns it on")))
+        status = line("off: a restarted manager needs no key   ", keys((toggle_key, "turn on")))
     out += _fact("autolock", status, room)
     if swarm is not None:
         settings = (
             f"task history {swarm.task_history}, heartbeat {swarm.heartbeat:g} s, certificates "
             f"{duration(swarm.cert_expiry)}   "
         )
-        out += _fact("settings", line(settings, keys((_key(ctx, "settings", "E"), "edits"))), room)
+        out += _fact("settings", line(settings, keys((_key(ctx, "settings", "E"), "edit"))), room)
         if swarm.root_rotation:
             out += _fact("authority", line((f"{sym('changing')} ", "chg"), "rotation in progress"), room)
         elif swarm.ca_expires is not None:
             left = swarm.ca_expires - ctx.now
             style = "warn" if left < 30 * 86400 else ""
             valid = f"valid for {duration(left)}   " if left > 0 else "expired   "
-            out += _fact("authority", line((valid, style), keys((_key(ctx, "authority", "A"), "rotates it"))), room)
+            out += _fact("authority", line((valid, style), keys((_key(ctx, "authority", "A"), "rotate"))), room)
     out += _fact(
         "leave",
-        line("this node leaves the swarm, after its plan   ", keys((_key(ctx, "leave", "X"), "plans it"))),
+        line("remove this node from the swarm   ", keys((_key(ctx, "leave", "X"), "show plan"))),
         room,
     )
     return out
 
 
 def secret_of(response: object, which: str) -> str:
-    """Returns the secret in the response to ``GET /swarm`` or ``GET /swarm/unlockkey``; empty if it has none."""
+    """Extracts a join token or the unlock key from the response to ``GET /swarm`` or ``GET /swarm/unlockkey``.
+
+    Returns an empty string if the response does not contain it.
+    """
     if not isinstance(response, Mapping):
         return ""
     if which == UNLOCK:
@@ -150,8 +153,8 @@ def secret_of(response: object, which: str) -> str:
     return str(tokens.get(which.capitalize()) or "") if isinstance(tokens, Mapping) else ""
 
 
-def copied(which: str, secret: str, ctx: RenderContext) -> str:
-    """Text to copy: the whole docker command, or the key."""
+def clipboard_text(which: str, secret: str, ctx: RenderContext) -> str:
+    """Returns the text to copy: the ``docker swarm join`` command for a token, or the unlock key by itself."""
     if which == UNLOCK:
         return secret
     return command_line("docker swarm join --token", secret, *filter(None, [join_address(ctx.snapshot)]))

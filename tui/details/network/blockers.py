@@ -29,17 +29,19 @@ def blocker_rows(
     engine_error: str,
     tasks: bool = True,
 ) -> list[Line]:
-    """Renders the message, the holders, unchecked nodes, what would be lost, and the engine's error.
+    """Renders why a network cannot be removed.
 
-    ``numbers`` maps a holder's ``id()`` to its number key. ``tasks`` also lists each service's tasks.
+    The rows show a message, the objects that use the network, unchecked nodes, what would be lost, and the engine's
+    error. ``numbers`` maps the ``id()`` of each ``NetworkUser`` to the digit key that selects it. ``tasks`` also lists
+    each service's tasks.
     """
     held = [h for h in held if tasks or h.kind is not UsageKind.TASK]
     rows: list[Line] = [BLANK, *_wrapped(f"{sym('fail')} {message}", cells, "err"), BLANK]
     wide = cells >= 90
     sizes = _sizes(held, cells, wide)
-    head = [("HELD BY", sizes[0]), ("KIND", sizes[1])]
+    head = [("USED BY", sizes[0]), ("KIND", sizes[1])]
     head += [("NODE", sizes[2]), ("ADDRESS", sizes[3])] if wide else []
-    rows.append(line(" ", *((title.ljust(size), "muted") for title, size in head), ("TO RELEASE IT", "muted")))
+    rows.append(line(" ", *((title.ljust(size), "muted") for title, size in head), ("ACTION", "muted")))
     for holder in _shown(held):
         rows.append(_row(holder, numbers.get(id(holder), 0), holder is selected, sizes, wide, cells))
     hidden = len(held) - len(_shown(held))
@@ -48,7 +50,9 @@ def blocker_rows(
     if missing:
         rows += [
             BLANK,
-            *_wrapped(f"not asked  {format_unchecked(missing)}: a container there may hold it too", cells, "muted"),
+            *_wrapped(
+                f"not checked  {format_unchecked(missing)}: a container there may also be using it", cells, "muted"
+            ),
         ]
     if lost:
         rows += [BLANK, (("Would be lost", "strong bold"),)]
@@ -57,12 +61,12 @@ def blocker_rows(
         rows += _wrapped(
             "A network in use cannot be replaced: create the new one first (n), then move the services.", cells
         )
-    rows += [BLANK, line((f"{'tried' if engine_error else 'equals':<10}", "muted"), tried)]
+    rows += [BLANK, line((f"{'tried' if engine_error else 'command':<10}", "muted"), tried)]
     return [*rows, *hanging_rows(("engine".ljust(10), "muted"), engine_error, cells, "faint", limit=3)]
 
 
 def format_unchecked(missing: Sequence[tuple[str, str]]) -> str:
-    """Groups nodes by reason: ``worker-4 (host key changed), worker-5 and worker-6 (down)``."""
+    """Formats (node, reason) pairs, grouped by reason: ``worker-4 (host key changed), w-5 and w-6 (down)``."""
     reasons: dict[str, list[str]] = {}
     for name, why in missing:
         reasons.setdefault(why, []).append(name)
@@ -92,7 +96,7 @@ def _row(holder: NetworkUser, number: int, selected: bool, sizes: Sequence[int],
         parts.append(fit(((holder.address, "muted"),), sizes[3]))
     key: Line = ((f"{number} ", "strong bold"), (_release_action(holder, wide), "")) if number else ()
     if holder.kind is UsageKind.BALANCER:
-        key = (("released by itself", "muted"),)
+        key = (("released automatically", "muted"),)
     cost: Line = (("   ", ""), (holder.cost, "muted")) if holder.cost else ()
     bar = (sym("cursor") if selected else " ", "accent")
     return cut_line(line(bar, *parts, key, cost if number else (cost[1:] if cost else ())), cells)
@@ -100,8 +104,8 @@ def _row(holder: NetworkUser, number: int, selected: bool, sizes: Sequence[int],
 
 def _release_action(holder: NetworkUser, wide: bool) -> str:
     if holder.kind is not UsageKind.SERVICE:
-        return "disconnect it"
-    return "take it out of the service" if wide else "take it out"
+        return "disconnect"
+    return "remove from the service" if wide else "detach"
 
 
 def _wrapped(text: str, cells: int, style: str = "") -> list[Line]:

@@ -1,4 +1,4 @@
-"""Draws traffic on networks: each network is a bus with services attached, and connections are arrows."""
+"""Draws the traffic diagram: networks are horizontal lines with services attached, connections are arrows."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class _BusPair(NamedTuple):
 
 
 class _CallGraph:
-    """The graph of who connects to whom, computed once and shared by all drawings."""
+    """Directed graph of client-server connections, computed once and shared by all drawings."""
 
     def __init__(self, traffic: Traffic, snapshot: Snapshot) -> None:
         self._services = snapshot.services
@@ -55,7 +55,7 @@ class _CallGraph:
             if flow.caller.key != flow.called.key:
                 counts[flow.caller.key, flow.called.key, flow.network] += flow.now
         self.pairs = sorted((_BusPair(*sides, now) for sides, now in counts.items()), key=lambda pair: -pair.now)
-        """Sorted by connection count, descending."""
+        """The client-server pairs, those with the most open connections first."""
         calls, self._neighbours = defaultdict[Side, list[Side]](list), defaultdict[Side, list[Side]](list)
         for pair in self.pairs:
             calls[pair.caller].append(pair.called)
@@ -63,7 +63,7 @@ class _CallGraph:
             self._neighbours[pair.called].append(pair.caller)
         running = sorted((one.key for one in snapshot.services.values() if is_up(one)), key=self.name)
         self._order = dict[Side, None]()
-        """Callers before callees, following the busiest connections from outside; then services without traffic."""
+        """The services in drawing order: each client is followed by its servers, busiest first; idle ones last."""
         for start in (*([None] if None in calls else ()), *calls, *running):
             stack = [start]
             while stack:
@@ -76,7 +76,7 @@ class _CallGraph:
         return side in self._neighbours
 
     def name(self, side: Side) -> tuple[str, str]:
-        """Stack and short name."""
+        """Returns the stack name and short name of a client or server, such as ``("shop", "web")``."""
         service = self._services.get(side.id) if side is not None else None
         if service is None:
             return "", "outside" if side is None else clean(self._names.get(side, ""))
@@ -84,7 +84,7 @@ class _CallGraph:
         return (clean(service.stack) if short != service.name else ""), clean(short)
 
     def sides(self, focus: Side, room: int) -> list[Side]:
-        """Returns up to ``room`` endpoints in order, preferring those closest to ``focus`` in the graph."""
+        """Returns up to ``room`` clients and servers in drawing order, preferring those closest to ``focus``."""
         near = [focus] if focus in self._order else []
         for side in near:
             if len(near) < room < len(self._order):
@@ -101,7 +101,10 @@ def _call_graph(traffic: Traffic, snapshot: Snapshot) -> _CallGraph:
 
 
 def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """Draws the buses in ``height`` rows of ``cells`` cells, with ``focus`` highlighted."""
+    """Draws the traffic diagram: a horizontal line per network, a column per service, an arrow per connection.
+
+    The diagram is ``cells`` wide and ``height`` high. The service ``focus`` is highlighted.
+    """
     related, snapshot = relations(ctx.snapshot), ctx.snapshot
     graph = _call_graph(traffic, snapshot)
     room = cells - _LABELS - 2 * _FIRST
@@ -113,18 +116,18 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
         side: {network.name for network in related.networks_of(service)} if service is not None else set()
         for side, service in services.items()
     }
-    lanes = defaultdict[str, list[list[_BusPair]]](list)
+    replicas = defaultdict[str, list[list[_BusPair]]](list)
     for pair in graph.pairs:
         if pair.caller in at and pair.called in at:
-            _into_lane(lanes[pair.network], pair, at)
+            _into_lane(replicas[pair.network], pair, at)
             for side in (pair.caller, pair.called):
                 joined.setdefault(side, set()).add(pair.network)
-    elsewhere = {pair.network for pair in graph.pairs} - lanes.keys()
+    elsewhere = {pair.network for pair in graph.pairs} - replicas.keys()
     swarm = (one.name for one in snapshot.networks.values() if one.is_swarm and not one.config_only)
-    on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*lanes, *swarm))}
+    on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*replicas, *swarm))}
     on = {name: there for name, there in on.items() if there or name not in elsewhere}
     canvas = Canvas(cells, height)
-    canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} calls now {sym('heavy')}{sym('more')}", "faint")
+    canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} open now {sym('heavy')}{sym('more')}", "faint")
     canvas.text(2, 1, "NETWORK", "muted")
     for side, x in at.items():
         for row, word in enumerate(graph.name(side)):
@@ -137,29 +140,29 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
                 else "muted"
             )
             canvas.text(x - width(shown) // 2, row, shown, tone)
-    tops = _tops(on, lanes, at, focus, height)
+    tops = _tops(on, replicas, at, focus, height)
     ends = {side: max((top for name, top in tops.items() if side in on[name]), default=0) for side in at}
     for name, top in tops.items():
-        tone = "bold" if focus in on[name] else "" if lanes[name] else "muted"
+        tone = "bold" if focus in on[name] else "" if replicas[name] else "muted"
         canvas.text(2, top, cut_text(clean(name), _LABELS - 3, "m"), tone)
         canvas.text(_LABELS, top, sym("bus") * (cells - _LABELS - 2), "line")
-        talking = {side for lane in lanes[name] for pair in lane for side in (pair.caller, pair.called)}
+        talking = {side for replica in replicas[name] for pair in replica for side in (pair.caller, pair.called)}
         for side, x in at.items():
             tone = "accent" if side == focus else "line"
             if side in on[name]:
                 canvas.text(x, top, sym("ok"), "accent" if side == focus else "" if side in talking else "muted")
             elif top < ends[side]:
                 canvas.text(x, top, sym("cross"), "line")
-            for row in range(top + 1, top + 1 + len(lanes[name])):
+            for row in range(top + 1, top + 1 + len(replicas[name])):
                 if top < ends[side] or side in talking:
                     canvas.text(x, row, sym("tap"), tone)
-        for row, lane in enumerate(lanes[name], top + 1):
-            for pair in lane:
+        for row, replica in enumerate(replicas[name], top + 1):
+            for pair in replica:
                 _arrow(canvas, row, at[pair.caller], at[pair.called], pair, focus in (pair.caller, pair.called))
-        if lanes[name]:
+        if replicas[name]:
             canvas.text(2, top + 1, *_note(name, ctx))
         elif not on[name]:
-            canvas.text(_LABELS + 3, top, " nobody talked here ", "muted")
+            canvas.text(_LABELS + 3, top, " no traffic seen ", "muted")
     if len(tops) < len(on):
         canvas.text(2, height - 1, plural(len(on) - len(tops), "more network"), "muted")
     return tuple(canvas.lines())
@@ -167,36 +170,36 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
 
 def _tops(
     on: Mapping[str, Sequence[Side]],
-    lanes: Mapping[str, Sequence[Sequence[_BusPair]]],
+    replicas: Mapping[str, Sequence[Sequence[_BusPair]]],
     at: Mapping[Side, int],
     focus: Side,
     height: int,
 ) -> dict[str, int]:
-    """Assigns each network a row, ordered by its callers.
+    """Returns the top row of each network, ordering the networks by the position of their clients.
 
-    If not all fit, the networks of ``focus`` come first and the last row is left free.
+    If not all networks fit, those that ``focus`` is attached to take priority and the last row is left empty.
     """
 
     def sort_key(name: str) -> tuple[bool, int, str]:
-        callers = [pair.caller for lane in lanes[name] for pair in lane]
+        callers = [pair.caller for replica in replicas[name] for pair in replica]
         return not callers, min((at[side] for side in callers), default=0), name
 
     order = sorted(on, key=sort_key)
-    if sum(1 + len(lanes[name]) for name in order) > height - _HEAD:
+    if sum(1 + len(replicas[name]) for name in order) > height - _HEAD:
         left, visible = height - _HEAD - 1, set[str]()
         for name in sorted(order, key=lambda name: focus not in on[name]):
-            if 1 + len(lanes[name]) <= left:
-                left -= 1 + len(lanes[name])
+            if 1 + len(replicas[name]) <= left:
+                left -= 1 + len(replicas[name])
                 visible.add(name)
         order = [name for name in order if name in visible]
     tops, y = dict[str, int](), _HEAD
     for name in order:
-        tops[name], y = y, y + 1 + len(lanes[name])
+        tops[name], y = y, y + 1 + len(replicas[name])
     return tops
 
 
 def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
-    """Returns a note about a network, and its style."""
+    """Returns (text, style) of the note below a network's name: ``routing mesh``, or a warning of few free IPs."""
     network = relations(ctx.snapshot).network(name)
     if network is None or network.ingress:
         return ("routing mesh" if network is not None else ""), "muted"
@@ -205,18 +208,18 @@ def _note(name: str, ctx: RenderContext) -> tuple[str, str]:
     return (f"{use.used} of {use.size} {sym('look')}", "warn") if tight else ("", "")
 
 
-def _into_lane(lanes: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
-    """Adds an arrow to the first lane in which it overlaps no other."""
+def _into_lane(replicas: list[list[_BusPair]], pair: _BusPair, at: Mapping[Side, int]) -> None:
+    """Adds a connection's arrow to the first diagram row where it overlaps no other arrow, or to a new row."""
 
     def ends(one: _BusPair) -> list[int]:
         return sorted((at[one.caller], at[one.called]))
 
     left, right = ends(pair)
-    for lane in lanes:
-        if all(right <= ends(one)[0] or ends(one)[1] <= left for one in lane):
-            lane.append(pair)
+    for replica in replicas:
+        if all(right <= ends(one)[0] or ends(one)[1] <= left for one in replica):
+            replica.append(pair)
             return
-    lanes.append([pair])
+    replicas.append([pair])
 
 
 def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bool) -> None:
@@ -231,8 +234,9 @@ def _arrow(canvas: Canvas, y: int, start: int, end: int, pair: _BusPair, own: bo
 
 
 def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
-    """Draws the busiest chain through ``focus``, with the networks below: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸
-    web``.
+    """Draws the busiest chain of connections through ``focus``, with the network names below.
+
+    Example: ``outside ━━ 61 ━━▸ traefik ━━ 54 ━━▸ web``.
     """
     graph = _call_graph(traffic, ctx.snapshot)
     chain: list[Side] = [focus]
@@ -272,5 +276,5 @@ def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: 
 
 
 def _link_width(pair: _BusPair) -> int:
-    """Cells between two names."""
+    """Returns the width in cells of the arrow from a client to a server, including its connection count."""
     return 9 + len(pair.label)

@@ -12,7 +12,7 @@ from tui.text.span import BLANK, Line, line
 
 
 def shares_network(container: Container) -> bool:
-    """True for a container without networks of its own."""
+    """Returns whether a container's network mode prevents it from having networks of its own."""
     return container.network_mode in ("host", "none") or container.network_mode.startswith("container:")
 
 
@@ -27,8 +27,12 @@ def effect_rows(
     aliases: Sequence[str],
     priority: int,
 ) -> list[Line]:
-    """Renders the dialog's right column: interfaces, reachable containers, DNS names and persistence."""
-    rows: list[Line] = [(("Interfaces afterwards", "strong bold"),)]
+    """Renders the preview in the dialog that connects a container to a network.
+
+    It shows the resulting interfaces, the reachable containers, the DNS names, and what will end the attachment,
+    such as recreating the container.
+    """
+    rows: list[Line] = [(("Resulting interfaces", "strong bold"),)]
     for attachment in container.networks:
         rows.append(
             cut_line(line(f"{attachment.ipv4 or attachment.ipv6 or '-':<15} ", (attachment.network, "muted")), cells)
@@ -43,17 +47,17 @@ def effect_rows(
     if name:
         rows.append(cut_line(line(("gateway ", "muted"), name, (", unchanged" if unchanged else "", "muted")), cells))
     reached = peers(container, network, snapshot)
-    rows += [BLANK, (("Reaches", "strong bold"),)]
+    rows += [BLANK, (("Can reach", "strong bold"),)]
     rows += [((text, ""),) for text in wrap(listing(reached, 6) or "no other container yet", cells, limit=3)]
-    rows += [BLANK, (("Reachable by", "strong bold"),)]
+    rows += [BLANK, (("Reachable from", "strong bold"),)]
     names = listing([*aliases, container.name, container.id[:12]], 5)
     who = f"{listing(reached, 3)}, as {names}" if reached else f"containers that join later, as {names}"
     if network.name == "bridge" and not network.is_swarm:
-        who = "address only: the default bridge has no DNS"
+        who = "by IP only: the default bridge has no DNS"
     rows += [((text, ""),) for text in wrap(who, cells, limit=4)]
-    rows += [BLANK, (("Lasts", "strong bold"),)]
+    rows += [BLANK, (("Persists", "strong bold"),)]
     lifetime = f"across restarts of {container.name}, until it is recreated"
     if container.service_name:
-        lifetime = f"until this task ends: the next one of {container.service_name} is not on it"
+        lifetime = f"until this task ends: the next task of {container.service_name} will not be connected"
     rows += [((text, ""),) for text in wrap(lifetime, cells, limit=3)]
     return rows

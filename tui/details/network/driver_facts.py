@@ -9,31 +9,31 @@ from backends.state.drivers import purpose
 
 
 class DriverFact(Struct, frozen=True):
-    """Reference text for a driver."""
+    """The built-in documentation of a Docker network driver, shown on the ``:drivers`` page."""
 
     name: str
     scope: str
     """Scope of its networks: ``local``, ``swarm``, ``both``."""
     span: str
-    """How far a network extends: ``one node``, ``all nodes``, ``the LAN``."""
+    """How far a network of this driver reaches: ``one node``, ``all nodes``, ``the LAN``."""
     use_case: str
-    """Recommended use, in one row."""
+    """One-line description of the recommended use."""
     how_it_works: str
     features: tuple[tuple[str, str], ...] = ()
     requirements: tuple[tuple[str, str], ...] = ()
     limits: str = ""
     options: tuple[tuple[str, str], ...] = ()
     create: str = ""
-    """Command that creates such a network; empty for predefined networks."""
+    """Example ``docker network create`` command; empty for ``host`` and ``null``, which are predefined."""
 
     @property
     def summary(self) -> str:
-        """Purpose, in one row."""
+        """One-line description of the driver's purpose."""
         text = purpose(self.name)
         return f"{text[:1].upper()}{text[1:]}"
 
 
-_MTU = ("com.docker.network.driver.mtu", "largest packet; default 1500")
+_MTU = ("com.docker.network.driver.mtu", "MTU; default 1500")
 
 DRIVERS: tuple[DriverFact, ...] = (
     DriverFact(
@@ -41,12 +41,14 @@ DRIVERS: tuple[DriverFact, ...] = (
         "local",
         "one node",
         "For containers that talk to each other on one node",
-        "The node has a Linux bridge per network; each container has a pair of interfaces, one end on the bridge. "
-        "Outgoing traffic gets the address of the node.",
         (
-            ("names", "by container and alias, but not on the network called bridge"),
+            "The node has a Linux bridge per network; each container has a veth pair with one end on the bridge. "
+            "Outgoing traffic is masqueraded with the node's address."
+        ),
+        (
+            ("DNS", "by container name and alias, except on the default bridge"),
             ("ports", "published on the node by NAT"),
-            ("outside", "through the node"),
+            ("external", "through the node"),
         ),
         (("kernel", "bridge, iptables or nftables, IP forwarding"),),
         "Limited to one node: containers on different nodes cannot connect, and services cannot use it.",
@@ -61,34 +63,38 @@ DRIVERS: tuple[DriverFact, ...] = (
         "overlay",
         "swarm",
         "all nodes",
-        "For services: with DNS names and virtual addresses",
-        "Each node has a bridge per network; frames to another node go into VXLAN, UDP 4789 unless the swarm was "
-        "started with another port. The nodes exchange addresses by gossip on 7946.",
+        "For services: with DNS names and virtual IPs",
         (
-            ("names", "by service, alias and tasks.NAME"),
-            ("vip", "one address per service, balanced"),
-            ("mesh", "published ports on every node, by ingress"),
-            ("outside", "a second interface, docker_gwbridge"),
+            "Each node has a bridge per network; frames to other nodes are encapsulated in VXLAN (UDP 4789, "
+            "unless the swarm was initialised with another port). Nodes exchange addresses by gossip on port 7946."
+        ),
+        (
+            ("DNS", "by service, alias and tasks.NAME"),
+            ("vip", "one IP per service, load-balanced"),
+            ("mesh", "published ports on every node, via ingress"),
+            ("external", "a second interface, docker_gwbridge"),
         ),
         (
             ("kernel", "vxlan, ip_vs"),
             ("ports", "7946 tcp and udp, 4789 udp between all nodes"),
-            ("mtu", "50 bytes less than the wire"),
+            ("mtu", "50 bytes less than the underlay"),
             ("encrypted", "ESP, IP protocol 50, between all nodes"),
         ),
-        "Networks are isolated from each other. No broadcasts between nodes, no IPv6 in the mesh. Keep to a /24, about "
-        "250 addresses, with virtual addresses.",
-        (("encrypted", "IPsec between nodes; costs speed"), ("com.docker.network.driver.mtu", "default 1450")),
+        (
+            "Networks are isolated from each other. No broadcasts between nodes, no IPv6 in the routing mesh. "
+            "With virtual IPs, use at most a /24 (about 250 addresses)."
+        ),
+        (("encrypted", "IPsec between nodes; reduces throughput"), ("com.docker.network.driver.mtu", "default 1450")),
         "docker network create --driver overlay --attachable NAME",
     ),
     DriverFact(
         "macvlan",
         "both",
-        "the wire",
-        "For containers with addresses of their own on the LAN",
+        "the LAN",
+        "For containers with their own addresses on the LAN",
         "Each container gets a sub-interface of a node's interface, with its own MAC. For a whole swarm the network "
         "is created from a config-only network on each node.",
-        (("names", "by container, on user-defined networks"), ("addresses", "from the LAN, assigned by the engine")),
+        (("DNS", "by container, on user-defined networks"), ("addresses", "from the LAN, assigned by the engine")),
         (("parent", "an interface of the node, or a VLAN of it (eth0.120)"), ("switch", "many MACs on one port")),
         "A node cannot reach its own macvlan containers. The engine ignores the LAN's DHCP server: use a range of "
         "addresses that it does not assign.",
@@ -98,11 +104,11 @@ DRIVERS: tuple[DriverFact, ...] = (
     DriverFact(
         "ipvlan",
         "both",
-        "the wire",
-        "Like macvlan, where a port allows one MAC, as in clouds",
+        "the LAN",
+        "Like macvlan, for ports limited to one MAC (clouds)",
         "Containers share the MAC of the node's interface; in mode l2 they are on its LAN, in mode l3 the node "
         "routes to them, without broadcasts.",
-        (("names", "by container, on user-defined networks"), ("addresses", "from the LAN, or a routed subnet")),
+        (("DNS", "by container, on user-defined networks"), ("addresses", "from the LAN, or a routed subnet")),
         (("parent", "an interface of the node"), ("routes", "for mode l3, on external routers")),
         "A node cannot reach its own ipvlan containers. An interface can have either macvlan or ipvlan networks.",
         (("parent", "interface of the node"), ("ipvlan_mode", "default l2; l3, l3s")),
@@ -112,12 +118,14 @@ DRIVERS: tuple[DriverFact, ...] = (
         "host",
         "local",
         "the node",
-        "For speed or many ports; each port exists once per node",
-        "The container has no sandbox of its own: it uses the interfaces, routes and ports of the node.",
+        "For speed or many ports; ports are shared with the node",
+        "The container has no separate network namespace: it uses the node's interfaces, routes and ports.",
         (("ports", "all, directly; nothing is published"),),
         (),
-        "One per node, predefined. Two tasks with the same port do not fit on one node, and the scheduler does not "
-        "check that.",
+        (
+            "One per node, predefined. Two tasks with the same port cannot run on one node, "
+            "and the scheduler does not check for this."
+        ),
     ),
     DriverFact(
         "null",
@@ -135,7 +143,7 @@ _BY_NAME = {fact.name: fact for fact in DRIVERS}
 
 
 def driver_fact(name: str) -> DriverFact:
-    """Returns the reference text for a driver, or a generic one for a plugin."""
+    """Returns the built-in documentation of a network driver, or a generic text for a plugin."""
     fact = _BY_NAME.get("null" if name in ("none", "") else name)
     if fact is not None:
         return fact

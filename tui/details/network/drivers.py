@@ -1,4 +1,4 @@
-"""The page ``:drivers``: network drivers, their purpose, and the networks that use them."""
+"""The ``:drivers`` page: network drivers, their purpose, and the networks that use them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tui.text.span import Line, line
 
 
 class DriverRow(Value, frozen=True, kw_only=True):
-    """Driver: built in, or a plugin that a node reports."""
+    """A built-in network driver, or a plugin reported by a node."""
 
     name: str
     position: int
@@ -31,12 +31,11 @@ class DriverRow(Value, frozen=True, kw_only=True):
 
     @property
     def fact(self) -> DriverFact:
-        """Explanation of the driver."""
         return driver_fact(self.name)
 
 
 def driver_rows(snapshot: Snapshot) -> tuple[DriverRow, ...]:
-    """Built-in drivers, then plugins by name."""
+    """Returns the built-in drivers, followed by the plugins sorted by name."""
     built_in = [DriverRow(name=fact.name, position=index) for index, fact in enumerate(DRIVERS)]
     names = {fact.name for fact in DRIVERS} | {"none"}
     drivers = {n.driver for n in snapshot.networks.values() if n.driver}
@@ -56,12 +55,12 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 
 
 def networks_with(driver: str, snapshot: Snapshot) -> tuple[Network, ...]:
-    """Networks of a driver, by name."""
+    """Returns the networks that use a driver, sorted by name."""
     return tuple(sorted((n for n in snapshot.networks.values() if n.driver == driver), key=lambda n: n.name))
 
 
 def nodes_with(driver: str, snapshot: Snapshot) -> tuple[str, ...]:
-    """Names of the nodes that report a driver as their plugin."""
+    """Returns the names of the nodes that have the driver installed as a plugin."""
     return tuple(
         sorted(
             node.name
@@ -81,7 +80,7 @@ def _span(row: DriverRow, ctx: RenderContext) -> str:
 def _network_count(row: DriverRow, ctx: RenderContext) -> Line:
     count = len(networks_with(row.name, ctx.snapshot))
     if row.name in ("host", "null") and count:
-        return line("1", (" each node", "muted"))
+        return line("1", (" per node", "muted"))
     return ((plural(count, "network") if count else "none", "" if count else "faint"),)
 
 
@@ -95,7 +94,7 @@ def _note(ctx: RenderContext, location: Location) -> str:
 
 
 def driver_detail(row: DriverRow, ctx: RenderContext, cells: int) -> Detail:
-    """Explains a driver: its function, requirements, limitations, options and users."""
+    """Builds a driver's detail view: its purpose, requirements, limitations, options and usage."""
     fact, snapshot = row.fact, ctx.snapshot
     networks = networks_with(row.name, snapshot)
     sheet = Sheet(ctx, cells)
@@ -113,7 +112,7 @@ def driver_detail(row: DriverRow, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("in use by", ", ".join(users) or ("none", "muted"))
     if nodes and row.plugin:
         sheet.fact("nodes", listing(nodes, max_items=6))
-    sheet.head("Function")
+    sheet.head("How it works")
     sheet.text(fact.how_it_works)
     for title, pairs in (("Features", fact.features), ("Requirements", fact.requirements)):
         if pairs:
@@ -163,10 +162,10 @@ DRIVER_TABLE: TableSpec[DriverRow] = TableSpec(
             keep=True,
         ),
         Column("scope", "SCOPE", 6, lambda r, m: ((r.fact.scope, "muted"),), lambda r, m: r.fact.scope, drop=2),
-        Column("joins", "JOINS", 10, lambda r, m: ((_span(r, m), ""),), lambda r, m: _span(r, m), drop=1),
+        Column("joins", "SPANS", 10, lambda r, m: ((_span(r, m), ""),), lambda r, m: _span(r, m), drop=1),
         Column(
             "here",
-            "HERE",
+            "IN USE",
             12,
             _network_count,
             lambda r, m: len(networks_with(r.name, m.snapshot)),
@@ -180,7 +179,7 @@ DRIVER_TABLE: TableSpec[DriverRow] = TableSpec(
     filters={"driver": lambda r, m: r.name, "scope": lambda r, m: r.fact.scope},
     detail=driver_detail,
     note=_note,
-    empty=("No drivers yet.", "They appear once the engine answers."),
+    empty=("No drivers yet.", "They appear once the engine responds."),
     needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
     live=False,
 )

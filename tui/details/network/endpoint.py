@@ -16,15 +16,15 @@ from tui.text.span import Line, line
 
 
 class EndpointRow(Value, frozen=True, kw_only=True):
-    """Endpoint: an interface on a network."""
+    """A row in a network's endpoint list: the interface of a task, container or load balancer on that network."""
 
     key: Key
-    """Key of the task or container; load balancers have one of their own."""
+    """Key of the task or container, or a synthetic key for a load balancer."""
     name: str
     network_id: str
     node_id: str = ""
     ipv4: str = ""
-    """Without prefix length."""
+    """The address without its prefix length."""
     ipv6: str = ""
     mac: str = ""
     gateway: str = ""
@@ -36,12 +36,12 @@ class EndpointRow(Value, frozen=True, kw_only=True):
 
     @property
     def service_id(self) -> str:
-        """The service that the task belongs to, or empty."""
+        """The ID of the task's service, or an empty string."""
         return self.task.service_id if self.task else self.container.service_id if self.container else ""
 
 
 def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...]:
-    """All known endpoints of a network, by name; load balancers last."""
+    """Returns all known endpoints of a network, sorted by name with load balancers last."""
     related = relations(snapshot)
     rows = [task_endpoint(t, network, snapshot) for t in related.tasks_in(network.id) if not t.is_over]
     listed = {r.container.id for r in rows if r.container} | {r.task.container_id for r in rows if r.task}
@@ -60,7 +60,10 @@ def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...
 
 
 def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow | None:
-    """Returns the endpoint of a task or container; ``None`` if it has none or is listed under its task."""
+    """Returns the row of a task or container in a network's endpoint list.
+
+    Returns ``None`` if it is not attached, or if it is a container that is listed as its task instead.
+    """
     if key.kind is Kind.TASK:
         task = snapshot.tasks.get(key.id)
         if task is None or task.is_over or all(a.network_id != network.id for a in task.networks):
@@ -76,12 +79,12 @@ def endpoint_of(key: Key, network: Network, snapshot: Snapshot) -> EndpointRow |
 
 
 def has_addresses(container: Container) -> bool:
-    """True if the container holds addresses; a stopped one keeps only its network names."""
+    """True if the container has IP addresses. A stopped container keeps only its network names."""
     return container.state in ("running", "paused")
 
 
 def _has_own_row(container: Container, snapshot: Snapshot) -> bool:
-    """True if the container is not represented by its task's row."""
+    """True if the container is listed separately in the endpoint list, because it has no active task."""
     task = snapshot.tasks.get(container.task_id)
     return task is None or task.is_over
 
@@ -146,7 +149,7 @@ def _inspected_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
 
 
 def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
-    """Returns the state and its display text: ``in use``, ``balancer``, or the task's state."""
+    """Returns an endpoint's state name and display text, such as ``("running", "in use")``."""
     if row.balancer:
         return "none", "balancer"
     if row.task is not None:
@@ -159,18 +162,18 @@ def endpoint_state(row: EndpointRow, ctx: RenderContext) -> tuple[str, str]:
 
 
 def endpoint_state_line(row: EndpointRow, ctx: RenderContext) -> Line:
-    """``● in use``."""
+    """Formats the endpoint's state, such as ``● in use``."""
     status, text = endpoint_state(row, ctx)
     return health_state(status, text)
 
 
 def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
-    """Describes an endpoint: its addresses and the sandbox it belongs to."""
+    """Builds an endpoint's detail view: its addresses, and all networks of its container."""
     snapshot = ctx.snapshot
     network = snapshot.networks.get(row.network_id)
     node = snapshot.nodes.get(row.node_id)
     sheet = Sheet(ctx, cells)
-    sheet.fact("state", endpoint_state_line(row, ctx), ", a load balancer of the engine" if row.balancer else "")
+    sheet.fact("state", endpoint_state_line(row, ctx), ", the engine's load balancer" if row.balancer else "")
     sheet.fact("network", spaced(network.name if network else row.network_id[:12], (_driver(network), "muted")))
     sheet.fact("node", node.name if node else row.node_id[:12])
     service = snapshot.services.get(row.service_id)
@@ -189,7 +192,7 @@ def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
         sheet.grid(
             ("Sandbox", "address", ""),
             [
-                (line(a.network), line(host(a.ipv4) or "-"), (("this one", "muted"),) if _same(a, network) else ())
+                (line(a.network), line(host(a.ipv4) or "-"), (("selected", "muted"),) if _same(a, network) else ())
                 for a in row.container.networks
             ],
         )
@@ -198,7 +201,7 @@ def endpoint_detail(row: EndpointRow, ctx: RenderContext, cells: int) -> Detail:
         )
     elif row.balancer:
         sheet.head("Purpose")
-        sheet.text("Each node has one per overlay network: it distributes traffic to virtual addresses over the tasks.")
+        sheet.text("Each node has one per overlay network. It distributes traffic for virtual IPs across the tasks.")
     elif not row.balancer:
         sheet.head("Sandbox", "unknown")
         sheet.text(("Its container is on a node that is not connected.", "muted"))

@@ -1,4 +1,7 @@
-"""Draws the container network model for the actual networks: controller, driver, network, endpoint, sandbox."""
+"""Draws the existing networks in terms of Docker's Container Network Model.
+
+Its layers are controller, driver, network, endpoint and sandbox.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ _ROWS = 18
 
 @dataclass(frozen=True, slots=True)
 class _Leaf:
-    """A sandbox and its endpoint, or a placeholder for a network without any."""
+    """A container (sandbox) and its IP address in the diagram, or a placeholder if the network has none."""
 
     address: str
     name: str
@@ -44,7 +47,7 @@ class _Leaf:
 
 @dataclass(frozen=True, slots=True)
 class _Branch:
-    """Network with its sandboxes."""
+    """A network in the diagram, with the containers drawn below it."""
 
     network: str
     leaves: tuple[_Leaf, ...]
@@ -56,7 +59,7 @@ class _Branch:
 
 @dataclass(frozen=True, slots=True)
 class _Tree:
-    """Driver with its networks."""
+    """A network driver in the diagram, with the networks drawn below it."""
 
     driver: str
     branches: tuple[_Branch, ...]
@@ -67,7 +70,7 @@ class _Tree:
 
 
 class Canvas:
-    """A grid of cells to draw on; a wide character takes two."""
+    """A grid of cells to draw on. A wide character occupies two cells."""
 
     def __init__(self, columns: int, rows: int) -> None:
         self._columns = columns
@@ -94,7 +97,7 @@ class Canvas:
         self.text(x, y + 2, "╰" + "─" * inner + "╯", edge)
 
     def wire(self, x: int, top: int, bottom: int, style: str) -> None:
-        """A line from the box that ends in row ``top`` to the one that starts in row ``bottom``."""
+        """Draws a vertical line from the box that ends in row ``top`` to the box that starts in row ``bottom``."""
         self.text(x, top, "┬", style)
         for y in range(top + 1, bottom):
             self.text(x, y, "│", style)
@@ -105,7 +108,7 @@ class Canvas:
 
 
 def model_lines(ctx: RenderContext, cells: int, driver: str = "") -> tuple[Line, ...]:
-    """Returns the diagram and its explanation, with ``driver`` highlighted."""
+    """Renders the diagram of Docker's Container Network Model and its explanation, with ``driver`` highlighted."""
     out: list[Line] = []
     if cells >= MIN_WIDTH:
         out += _drawing(ctx, cells, driver)
@@ -143,8 +146,8 @@ _SIZES: tuple[tuple[int, ...], ...] = ((1,), (2,), (2, 1), (2, 2))
 
 
 def _trees(ctx: RenderContext, room: int, driver: str) -> list[_Tree]:
-    """Chooses what to draw: one network per driver that fits, then more of ``driver`` (or the first) while there is
-    room.
+    """Selects the networks to draw: one for each driver that fits. Any remaining space is filled with more networks of
+    ``driver`` (by default the first driver).
     """
     by_driver: dict[str, list[Network]] = {}
     related = relations(ctx.snapshot)
@@ -201,7 +204,7 @@ def _leaves(network: Network, ctx: RenderContext, limit: int) -> tuple[_Leaf, ..
 
 #: Text for the daemon; the longest that fits is shown.
 _DAEMON = (
-    "dockerd on each node: keeps the list, calls the drivers",
+    "dockerd on each node: tracks networks, calls the drivers",
     "dockerd on each node: calls the drivers",
     "dockerd on each node",
 )
@@ -259,7 +262,10 @@ def _leaf(canvas: Canvas, leaf: _Leaf, x: int, cells: int, edge: str, own: bool)
 
 
 def _spread(cells: int, sizes: Sequence[int], gap: int) -> list[tuple[int, int]]:
-    """Spreads parts over ``cells`` as (start, width); a single part takes all."""
+    """Lays out boxes of the minimum widths ``sizes`` across ``cells`` columns and returns each (start, width).
+
+    Spare columns are shared evenly between the boxes.
+    """
     spare = cells - sum(sizes) - gap * (len(sizes) - 1)
     out: list[tuple[int, int]] = []
     at = 0

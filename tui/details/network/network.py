@@ -1,4 +1,4 @@
-"""The detail of a network: its addresses, endpoints and driver."""
+"""Detail view of a network: its addresses, endpoints and driver."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ _TREE = 14
 
 
 def addresses(network: Network, snapshot: Snapshot) -> AddressUse:
-    """Address usage; cached while nothing on the network changes."""
+    """Returns how many of a network's IP addresses are used and free. The result is cached."""
     return relations(snapshot).addresses(network)
 
 
 def flags(network: Network) -> str:
-    """``encrypted internal parent eth0.120``: its special properties."""
+    """Formats a network's non-default properties, such as ``encrypted`` or ``parent eth0.120``."""
     if not network.is_swarm and network.name in _BUILT_IN:
         return _BUILT_IN[network.name]
     parts = [
@@ -45,8 +45,8 @@ def flags(network: Network) -> str:
 
 _BUILT_IN = {
     "bridge": "default network",
-    "docker_gwbridge": "external traffic of overlays",
-    "host": "network of the node",
+    "docker_gwbridge": "overlay egress",
+    "host": "host network",
     "none": "loopback only",
 }
 
@@ -61,7 +61,7 @@ def used_line(use: AddressUse, status: str) -> Line:
 
 
 def network_state_line(network: Network, ctx: RenderContext) -> Line:
-    """``● in use by 2 services, 4 endpoints, on 3 nodes``."""
+    """Formats a network's usage: ``● in use by 2 services, 4 endpoints, on 3 nodes``."""
     use = addresses(network, ctx.snapshot)
     h = network_health(network, use)
     if h.word in ("filling", "failing"):
@@ -79,11 +79,11 @@ def network_state_line(network: Network, ctx: RenderContext) -> Line:
 
 
 def network_detail(network: Network, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
-    """Describes a network; ``full`` is for the describe page."""
+    """Builds a network's detail view; ``full`` selects the longer version for the describe page."""
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", network_state_line(network, ctx))
     sheet.fact("scope", _scope(network, ctx.snapshot))
-    stack_note = f", of stack {network.stack}" if network.stack else ""
+    stack_note = f", by stack {network.stack}" if network.stack else ""
     sheet.fact("created", (ago(network.created, ctx.now) or "unknown") + stack_note)
     sheet.fact("id", network.id if full else network.id[:25])
     _addresses(sheet, network)
@@ -113,7 +113,7 @@ def _addresses(sheet: Sheet, network: Network) -> None:
     configs = network.ipam.configs
     if not configs and use.size is None:
         return
-    sheet.head("Addresses", "estimated: not all tasks are listed" if use.estimated else "computed here")
+    sheet.head("Addresses", "estimated: not all tasks are listed" if use.estimated else "computed locally")
     h = network_health(network, use)
     for index, config in enumerate(configs):
         bar: Line = ()
@@ -132,10 +132,10 @@ def _addresses(sheet: Sheet, network: Network) -> None:
             hang=2,
         )
     parts = (
-        (use.virtual, "virtual"),
-        (use.tasks, "of tasks"),
-        (use.containers, "of containers"),
-        (use.balancers, "of balancers"),
+        (use.virtual, "virtual IP"),
+        (use.tasks, "for tasks"),
+        (use.containers, "for containers"),
+        (use.balancers, "for load balancers"),
     )
     text = ", ".join(f"{count} {word}" for count, word in parts if count)
     sheet.text((text, "muted"))
@@ -156,7 +156,7 @@ def _tree(sheet: Sheet, network: Network) -> None:
     groups: list[tuple[Line, list[EndpointRow]]] = []
     for service in services:
         vip = next((host(v.address) for v in service.virtual_ips if v.network_id == network.id), "")
-        address = line(("   virtual address ", "muted"), vip) if vip else (("   no virtual address", "muted"),)
+        address = line(("   virtual IP ", "muted"), vip) if vip else (("   no virtual IP", "muted"),)
         members = [r for r in rows if r.service_id == service.id]
         groups.append((line((service.name, ""), address), members))
     ids = {s.id for s in services}

@@ -1,4 +1,4 @@
-"""The detail of a published port: its target, its nodes, and conflicts."""
+"""Detail view of a published port: its target, its nodes, and conflicts."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from tui.text.ago import plural
 
 
 def owner_of(port: PublishedAt) -> Key:
-    """The service or container that publishes a port."""
+    """Returns the key of the service or container that publishes a port."""
     return Key(Kind.SERVICE, port.service_id) if port.service_id else Key(Kind.CONTAINER, port.container_id)
 
 
 def port_nodes_text(port: PublishedAt, ctx: RenderContext) -> str:
-    """``every node``, ``6 nodes``, or the name of the one node."""
+    """Describes where a port is published: ``every node``, ``6 nodes``, or the name of the only node."""
     s = ctx.snapshot
     if port.mode == "ingress":
         return "every node"
@@ -27,17 +27,16 @@ def port_nodes_text(port: PublishedAt, ctx: RenderContext) -> str:
         if port.mode == "container":
             return "this node"
         read = Kind.TASK in s.listed or port.service_id in s.tasks_of
-        return "no node now" if read else "nodes with a task"
+        return "no nodes" if read else "nodes with a task"
     return names[0] if len(names) == 1 else plural(len(names), "node")
 
 
 def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
-    """Describes a published port: its target, its nodes, and conflicts."""
     sheet = Sheet(ctx, cells)
     sheet.fact("state", state("degraded", "in conflict") if port.conflict else state("ready", "published"))
-    what = "service" if port.service_id else "container"
-    sheet.fact("target", f"{what} ", (port.name, "bold"), f", port {port.target}/{port.protocol}")
-    sheet.fact("mode", port.mode if port.mode != "container" else "published by one engine")
+    owner_kind = "service" if port.service_id else "container"
+    sheet.fact("target", f"{owner_kind} ", (port.name, "bold"), f", port {port.target}/{port.protocol}")
+    sheet.fact("mode", port.mode if port.mode != "container" else "published on one node")
     nodes = [ctx.snapshot.node_name(i) for i in port.node_ids if i]
     sheet.fact("nodes", listing(nodes, max_items=12) if nodes else port_nodes_text(port, ctx))
     sheet.fact("address", port.host_ip)
@@ -54,7 +53,7 @@ def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
     )
     sheet.command(command)
     compact = (
-        one_row("target", f"{what} {port.name}, port {port.target}/{port.protocol}", cells=cells),
+        one_row("target", f"{owner_kind} {port.name}, port {port.target}/{port.protocol}", cells=cells),
         one_row("mode", port.mode, cells=cells),
         one_row("nodes", listing(nodes, max_items=6) if nodes else port_nodes_text(port, ctx), cells=cells),
         one_row("conflict", port.conflict or ("none", "muted"), cells=cells),
@@ -65,6 +64,6 @@ def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
 _HOW = {
     "ingress": "Every node of the swarm accepts connections on this port, with or without a task, and the routing mesh "
     "forwards them to one of the tasks.",
-    "host": "Only nodes with a task accept connections, each for its own task: two tasks do not fit on one node.",
-    "container": "Only this node accepts connections; its engine translates the address.",
+    "host": "Only nodes with a task accept connections, each for its own task: two tasks cannot share a node.",
+    "container": "Only this node accepts connections; its engine forwards them by NAT.",
 }

@@ -1,4 +1,4 @@
-"""Renders the networks that a prune removes and keeps."""
+"""Renders the preview of a network prune: which networks would be removed and which kept."""
 
 from __future__ import annotations
 
@@ -18,16 +18,19 @@ from tui.text.span import Line, line
 def prune_rows(
     pruning: NetworkPruning, marked: Collection[str], cursor_id: str, now: float, cells: int
 ) -> tuple[list[Line], int]:
-    """Returns the rows and the index of the cursor row. ``marked`` and ``cursor_id`` are network IDs."""
+    """Renders the unused and the kept networks of a prune. Returns the rows and the index of the cursor row.
+
+    ``marked`` and ``cursor_id`` are network IDs.
+    """
     rows: list[Line] = [*_wrapped("Removes the marked networks, each by name on its own node.", cells)]
-    rows += section("Unused", "space marks" if pruning.unused else "", cells)
+    rows += section("Unused", "space: mark" if pruning.unused else "", cells)
     at = len(rows)
     wide = cells >= 90
     sizes = (24, 10, 13, 17, 11) if wide else (max(12, min(22, cells - 48)), 8, 11, 0, 0)
     if pruning.unused:
         heads = ("NAME", "DRIVER", "NODE", "SUBNET", "CREATED")
         shown = [(title, size) for title, size in zip(heads, sizes, strict=True) if size]
-        rows.append(line("   ", *((title.ljust(size), "muted") for title, size in shown), ("WHY", "muted")))
+        rows.append(line("   ", *((title.ljust(size), "muted") for title, size in shown), ("REASON", "muted")))
     else:
         rows.append((("   None: every network that could be removed is in use.", "muted"),))
     for candidate in pruning.unused:
@@ -85,7 +88,7 @@ def _retained_rows(retained: KeptNetwork, sizes: Sequence[int], cells: int) -> l
 
 
 def summary_rows(removed: Sequence[UnusedNetwork], older: float, label: str, cells: int) -> list[Line]:
-    """Renders the summary: freed addresses, how to undo, and the equivalent command."""
+    """Renders the summary of a network prune: the freed addresses, how to undo it, and the equivalent command."""
     frees = f"{describe_freed(removed)}; nothing stops, no container is touched" if removed else "nothing"
     rows = _fact("frees", frees, cells)
     rows += _fact("undo", ":journal has the command that recreates each one", cells)
@@ -93,8 +96,8 @@ def summary_rows(removed: Sequence[UnusedNetwork], older: float, label: str, cel
         first = removed[0]
         where = "" if first.network.is_swarm else f"   on {first.node}"
         rest = len(removed) - 1
-        more = f", and {plural(rest, 'more like it', 'more like it')}" if rest else ""
-        rows += _fact("equals", f"{command_line('docker network rm', first.network.name)}{where}{more}", cells)
+        more = f", and {plural(rest, 'more', 'more')}" if rest else ""
+        rows += _fact("command", f"{command_line('docker network rm', first.network.name)}{where}{more}", cells)
     only = [f"older than {_span(older)}" if older else "", f"with label {label}" if label else ""]
     if any(only):
         rows += _fact("only", " and ".join(filter(None, only)), cells)

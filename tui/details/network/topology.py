@@ -1,4 +1,4 @@
-"""The matrix of services and networks, with its cursor, and which services can reach each other."""
+"""The service-by-network matrix, which shows which services can reach each other."""
 
 from __future__ import annotations
 
@@ -29,28 +29,32 @@ _STEPS = {"up": -1, "down": 1, "page-up": -10, "page-down": 10, "half-up": -5, "
 
 
 class TopologyModel:
-    """The matrix with a cursor on a service and a network. Feed it with :meth:`update`, draw :meth:`lines`."""
+    """The service-by-network matrix and its cursor. :meth:`update` applies new data and :meth:`lines` renders it."""
 
     def __init__(self) -> None:
         self.ctx: RenderContext | None = None
         self.services: tuple[Service, ...] = ()
-        """Rows, by name."""
+        """The matrix rows, sorted by name."""
         self.networks: tuple[Network, ...] = ()
-        """Columns: ingress, then networks in use by name, then unused networks."""
+        """The matrix columns: ingress, then networks in use (sorted by name), then unused networks."""
         self.row = 0
         self.column = 0
         self.removed: Service | None = None
-        """The service that was removed while selected; nothing is selected until the cursor moves."""
+        """The selected service, if it has since been removed. Nothing is selected until the cursor moves."""
         self.filter = ""
         self._top = 0
         self._left = 0
 
     def update(self, ctx: RenderContext) -> None:
-        """Applies a new snapshot; the cursor stays on its service and network."""
+        """Rebuilds the matrix from new cluster state; the cursor stays on the same service and network."""
         self._follow(ctx)
 
     def _follow(self, ctx: RenderContext, *, by_user: bool = False) -> None:
-        """``by_user``: the user changed the rows, so the cursor may move on to another service."""
+        """Rebuilds the matrix rows, keeping the cursor on the same service and network.
+
+        If the selected service disappears, it is recorded as removed. With ``by_user``, which means that the user
+        caused the change, the cursor moves to another service instead.
+        """
         at, across = self.removed or self.service, self.network
         self.ctx = ctx
         self._apply_filter()
@@ -60,7 +64,7 @@ class TopologyModel:
         self.column = _index([n.id for n in self.networks], across.id if across else "", self.column)
 
     def filter_by(self, text: str) -> None:
-        """Keeps services whose name, or a network's name, contains ``text``; a leading ``!`` inverts the match."""
+        """Shows only services whose name, or one of whose networks' names, contains ``text``; ``!text`` inverts."""
         self.filter = text.strip()
         if self.ctx is not None:
             self._follow(self.ctx, by_user=self.removed is None)
@@ -100,11 +104,15 @@ class TopologyModel:
 
     @property
     def target(self) -> Key | None:
-        """The service under the cursor, for actions."""
+        """Key of the service under the cursor; actions such as scale apply to this service."""
         return self.service.key if self.service else None
 
     def move(self, step: str) -> bool:
-        """``up down page-up page-down half-up half-down home end left right``; whether the cursor moved."""
+        """Moves the cursor and returns whether it moved.
+
+        ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``half-up``, ``half-down``, ``home``, ``end``,
+        ``left`` or ``right``.
+        """
         before = (self.row, self.column, self.removed)
         if step in _STEPS:
             # The row below has taken the removed row's position.
@@ -119,7 +127,7 @@ class TopologyModel:
         return before != (self.row, self.column, self.removed)
 
     def move_to(self, key: Key) -> bool:
-        """Puts the cursor on a service or network; ``False`` where it is not shown."""
+        """Moves the cursor to a service or network. Returns ``False`` if it is not shown."""
         for index, service in enumerate(self.services):
             if service.key == key:
                 self.row, self.removed = index, None
@@ -156,8 +164,8 @@ class TopologyModel:
 
     def _head(self, shown: Sequence[Network], names: int, cells: int) -> tuple[Line, Line]:
         first: list[Span] = [("  ", ""), self._corner(names)]
-        whole = f"{sym('ok')} .5 end of its VIP"
-        legend = whole if width(whole) <= names - GAP else f"{sym('ok')} .5 of VIP"
+        whole = f"{sym('ok')} .5 VIP last octet"
+        legend = whole if width(whole) <= names - GAP else f"{sym('ok')} .5 = VIP"
         second: list[Span] = [("  ", ""), (fit(legend, names), "faint")]
         for offset, network in enumerate(shown):
             selected = self._left + offset == self.column
@@ -203,14 +211,14 @@ class TopologyModel:
         return row
 
     def detail(self, cells: int) -> Detail | None:
-        """Reachability of the service under the cursor."""
+        """Builds the detail pane that lists what the selected service can reach, and what can reach the service."""
         if self.ctx is None or self.service is None:
             return None
         return reach_detail(self.service, self.ctx, cells)
 
 
 def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
-    """Reachability of a service: services it can and cannot reach, and those that reach it."""
+    """Describes which services ``service`` can and cannot reach, and which can reach it."""
     snapshot = ctx.snapshot
     related = relations(snapshot)
     networks = [n for n in related.networks_of(service) if not n.ingress]
@@ -219,16 +227,16 @@ def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
     others = sorted(s.name for s in snapshot.services.values() if s.id not in ids)
     ports = [p for p in service.ports if p.published]
     sheet = Sheet(ctx, cells)
-    labels = [*(r.service.name for r in reach), *others[:_NAMED], "the outside"]
+    labels = [*(r.service.name for r in reach), *others[:_NAMED], "external"]
     names = min(max(width(name) for name in labels) + 2, max(cells // 2, 12))
     for other in reach:
         sheet.text(_line(True, other.service.name, f"over {listing([n.name for n in other.networks])}", names), hang=2)
     out = [n for n in networks if not n.internal]
     if out or not networks:
-        route = "through docker_gwbridge" if out else "through the bridge of its node"
-        sheet.text(_line(True, "the outside", route, names), hang=2)
+        route = "through docker_gwbridge" if out else "through its node's bridge"
+        sheet.text(_line(True, "external", route, names), hang=2)
     else:
-        sheet.text(_line(False, "the outside", "all its networks are internal", names), hang=2)
+        sheet.text(_line(False, "external", "all its networks are internal", names), hang=2)
     sheet.head("cannot reach")
     for name in others[:_NAMED]:
         sheet.text(_line(False, name, "no network in common", names), hang=2)
@@ -236,12 +244,12 @@ def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
         sheet.text(_line(False, f"{len(others) - _NAMED} more", "no network in common", names), hang=2)
     if not others:
         sheet.text(("none: it shares a network with every service", "muted"))
-    sheet.head("reached by")
+    sheet.head("reachable from")
     for other in reach:
         sheet.text(_line(True, other.service.name, f"over {listing([n.name for n in other.networks])}", names), hang=2)
     for port in ports:
         where = "every node" if port.mode == "ingress" else "the nodes that run a task"
-        sheet.text(_line(True, "the outside", f"{port.published}/{port.protocol} on {where}", names), hang=2)
+        sheet.text(_line(True, "external", f"{port.published}/{port.protocol} on {where}", names), hang=2)
     if not reach and not ports:
         sheet.text(("none", "muted"))
     notes = _notes(service, networks, ctx)
@@ -259,7 +267,7 @@ def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
 
 
 def reach_names(service: Service, ctx: RenderContext) -> list[str]:
-    """``mysql over myoverlaynetwork``, for each service it can reach."""
+    """Returns a label such as ``mysql over myoverlaynetwork`` for each service that ``service`` can reach."""
     return [
         f"{r.service.name} over {listing([n.name for n in r.networks])}"
         for r in relations(ctx.snapshot).reaches(service)
@@ -293,7 +301,7 @@ def _compact(service: Service, names: list[str], others: list[str], ctx: RenderC
         f"{p.published} on {'every node' if p.mode == 'ingress' else 'its nodes'}" for p in service.ports if p.published
     ]
     if ports:
-        sheet.text((sym("check"), "ok"), f" reached from outside: {listing(ports, max_items=6)}", hang=2)
+        sheet.text((sym("check"), "ok"), f" reachable from outside: {listing(ports, max_items=6)}", hang=2)
     return sheet.lines[:6]
 
 
@@ -319,7 +327,7 @@ def _index(ids: Sequence[str], wanted: str, before: int) -> int:
 
 
 def _scrolled(first: int, cursor: int, room: int, count: int) -> int:
-    """Returns the first visible row or column that keeps the cursor in view without wasting space."""
+    """Returns the scroll offset that keeps the cursor visible without leaving blank space at the end."""
     first = min(first, max(0, count - room))
     if cursor < first:
         return cursor
@@ -328,7 +336,7 @@ def _scrolled(first: int, cursor: int, room: int, count: int) -> int:
 
 def _empty_state(filtered: bool, cells: int) -> tuple[Line, ...]:
     title, hint = (
-        ("Nothing matches the filter.", "esc clears it.")
+        ("Nothing matches the filter.", "Press esc to clear it.")
         if filtered
         else ("No services in this swarm yet.", "docker service create --network NAME IMAGE creates one on a network.")
     )

@@ -1,4 +1,4 @@
-"""Blocks of the Overview about networks: address usage and published ports."""
+"""The Overview's network blocks: address usage and published ports."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def _counted(ctx: RenderContext) -> list[Network]:
 
 
 def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tuple[Network, AddressUse]]:
-    """Returns the fullest networks with their address usage, fullest first."""
+    """Returns up to ``limit`` networks with their IP address usage, highest share of used addresses first."""
     s = ctx.snapshot
     if len(networks) > FEW_NETWORKS:
         fullness = relations(s).fullness
@@ -35,7 +35,7 @@ def _fullest(ctx: RenderContext, networks: list[Network], limit: int) -> list[tu
 
 
 def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
-    """The fullest networks with a gauge of their addresses."""
+    """Renders the networks with the highest address usage, each with a gauge."""
     networks = _counted(ctx)
     shown = _fullest(ctx, networks, max(height - 2, 1))
     names = max(8, min(22, max((width(n.name) for n, _ in shown), default=8)))
@@ -48,7 +48,7 @@ def networks_block(ctx: RenderContext, cells: int, height: int) -> Block:
         rows[-1] = ((f"{len(networks) - len(shown) + 1} more", "faint"),)
     s = ctx.snapshot
     swarm, local = len(networks), len(s.networks) - len(networks)
-    right = f"{number(swarm)} of the swarm, {number(local)} local" if s.in_swarm else number(len(s.networks))
+    right = f"{number(swarm)} swarm, {number(local)} local" if s.in_swarm else number(len(s.networks))
     return Block("Networks", tuple(rows), right)
 
 
@@ -72,7 +72,7 @@ def _network_row(network: Network, use: AddressUse, names: int, bar: int) -> Lin
 
 
 def compact_networks(ctx: RenderContext, cells: int, height: int) -> tuple[Line, ...]:
-    """The fullest networks, a row each, for screens of 80 columns."""
+    """Renders the networks with the highest address usage, one per row, for 80-column screens."""
     rows: list[Line] = []
     for network, use in _fullest(ctx, _counted(ctx), height):
         status = network_health(network, use).word
@@ -99,7 +99,7 @@ def compact_networks(ctx: RenderContext, cells: int, height: int) -> tuple[Line,
 
 
 def ports_block(ctx: RenderContext, cells: int) -> Block:
-    """Published ports with their nodes; conflicts first."""
+    """Renders the published ports and their nodes, conflicts first."""
     ports = relations(ctx.snapshot).ports
     clashes = [p for p in ports if p.conflict]
     target = max(10, min(24, cells - 13 - 11 - 14))

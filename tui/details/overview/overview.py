@@ -1,4 +1,4 @@
-"""The part of the Overview below the findings: the whole swarm at a glance, laid out for the available space."""
+"""Renders the swarm summary on the Overview page, below the list of problems, adapted to the available space."""
 
 from __future__ import annotations
 
@@ -10,7 +10,14 @@ from backends.state.relations import relations
 from tui.details.blocks import Block, clip_rows, divider_columns, side_by_side, text_cells
 from tui.details.findings import FINDINGS
 from tui.details.overview.network import compact_networks, networks_block, ports_block
-from tui.details.overview.swarm import compact_summary, nodes_block, services_block, stacks_block, swarm_block
+from tui.details.overview.swarm import (
+    busiest_block,
+    compact_summary,
+    nodes_block,
+    services_block,
+    stacks_block,
+    swarm_block,
+)
 from tui.details.sheet import Sheet, spaced
 from tui.look.symbols import state, sym
 from tui.tables.spec import RenderContext
@@ -23,9 +30,9 @@ WIDE = 120
 
 
 def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
-    """Renders everything below the findings in at most ``height`` rows; empty until the engine has responded.
+    """Renders the swarm summary (nodes, services, networks) of the Overview page in at most ``height`` rows.
 
-    The findings list itself is ``tui.details.findings.FINDINGS``.
+    Empty until the engine has responded. The list of problems above the summary is ``tui.details.findings.FINDINGS``.
     """
     if ctx.snapshot.engine is None or height < 2 or width < 20:
         return ()
@@ -40,6 +47,14 @@ def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
 
 #: Seconds that network usage may be stale: containers change with every event, addresses rarely do.
 _LAG = 2.0
+#: Rows that an optional block needs, with its rule.
+_MIN_HEIGHT = 5
+#: Nodes that are listed before other blocks get any room.
+_MIN_NODES = 8
+#: Maximum number of busiest containers shown.
+_MAX_BUSIEST = 10
+#: With more containers than this, ranking them after every sample is left to ``:top``.
+_MAX_RANKED = 500
 
 _SWARM: Memo[Block] = Memo()
 _NODES: Memo[Block] = Memo()
@@ -48,27 +63,43 @@ _NETWORKS: Memo[Block] = Memo()
 _SHORT: Memo[Block] = Memo()
 _PORTS: Memo[Block] = Memo()
 _STACKS: Memo[Block] = Memo()
+_BUSIEST: Memo[Block] = Memo()
 _CUT: Memo[tuple[Line, ...]] = Memo()
 _LAYOUT: Memo[list[Line]] = Memo()
 
 
-def _blocks(ctx: RenderContext, cells: tuple[int, ...], height: int) -> tuple[Block, Block, Block]:
-    """Returns the swarm, nodes and services blocks; each is rebuilt only if its part of the snapshot changed."""
+def _swarm(ctx: RenderContext, cells: int) -> Block:
+    s = ctx.snapshot
+    return _SWARM.get(
+        (s.engine, s.swarm, s.nodes, s.tasks, s.listed, services_health(s, ctx.now)),
+        lambda: swarm_block(ctx, cells),
+        hash((cells, ctx.now // 60)),
+    )
+
+
+def _nodes(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
+    s = ctx.snapshot
+    return _NODES.get(
+        (s.nodes, s.tasks, s.listed, s.load),
+        lambda: nodes_block(ctx, cells, height, summary=summary),
+        hash((cells, height, summary, ctx.now // 10)),
+    )
+
+
+def _services(ctx: RenderContext, cells: int, height: int) -> Block:
     s = ctx.snapshot
     health = services_health(s, ctx.now)
-    swarm = _SWARM.get(
-        (s.engine, s.swarm, s.nodes, s.tasks, s.listed, health),
-        lambda: swarm_block(ctx, cells[0]),
-        hash((cells[0], ctx.now // 60)),
-    )
-    top = _top_height(ctx, swarm, height)
-    nodes = _NODES.get(
-        (s.nodes, s.tasks, s.listed),
-        lambda: nodes_block(ctx, cells[1], top),
-        hash((cells[1], top, ctx.now // 10)),
-    )
-    services = _SERVICES.get((s.services, health), lambda: services_block(ctx, cells[2], top), hash((cells[2], top)))
-    return swarm, nodes, services
+    return _SERVICES.get((s.services, health), lambda: services_block(ctx, cells, height), hash((cells, height)))
+
+
+def _busiest(ctx: RenderContext, width: int, height: int) -> list[Block]:
+    """Returns a list with the "Busiest containers" block; empty if it does not fit or there are no metrics."""
+    load = ctx.snapshot.load
+    if height < _MIN_HEIGHT or not 0 < sum(len(node.containers) for node in load.values()) <= _MAX_RANKED:
+        return []
+    count = min(height - 2, _MAX_BUSIEST)
+    block = _BUSIEST.get((load,), lambda: busiest_block(ctx, text_cells(width), count), hash((width, count)))
+    return [block] if block.rows else []
 
 
 def _networks(ctx: RenderContext, cells: int, height: int) -> Block:
@@ -103,50 +134,47 @@ def _stacks(ctx: RenderContext, cells: int) -> Block:
 
 
 def _wide(ctx: RenderContext, width: int, height: int) -> list[Line]:
-    top_widths = _share(width, (45, 57, 56) if width >= 150 else (38, 44, 36))
+    s = ctx.snapshot
+    top_widths = _share(width, (45, 60, 53) if width >= 150 else (38, 44, 36))
     bottom_widths = _share(width, (89, 70))
-    blocks = _blocks(ctx, tuple(text_cells(w) for w in top_widths), height)
-    top = _top_height(ctx, blocks[0], height)
-    bottom = height - top
-    if not bottom:
-        return _LAYOUT.get(blocks, lambda: side_by_side(blocks, top_widths, top), hash((width, height)))
     left, right = (text_cells(w) for w in bottom_widths)
-    ports, stacks = _ports(ctx, right), _stacks(ctx, right)
-    needed = max(len(ctx.snapshot.networks) + 2, len(ports.rows) + len(stacks.rows) + 3)
-    bottom = min(bottom, needed)
-    networks = _networks(ctx, left, bottom)
+    swarm, ports, stacks = _swarm(ctx, text_cells(top_widths[0])), _ports(ctx, right), _stacks(ctx, right)
+    top = max(len(swarm.rows), min(len(s.nodes), _MIN_NODES) + 3) + 1
+    networks = _networks(ctx, left, height - top) if height - top >= _MIN_HEIGHT else None
+    bottom = 0
+    if networks is not None:
+        beside = len(ports.rows) + (len(stacks.rows) + 1 if stacks.rows else 0)
+        bottom = min(height - top, max(len(networks.rows), beside) + 1)
+    # Nodes and services get the rows that the lower blocks do not need.
+    room = height - bottom
+    blocks = (swarm, _nodes(ctx, text_cells(top_widths[1]), room), _services(ctx, text_cells(top_widths[2]), room))
+    top = min(room, max(len(block.rows) for block in blocks) + 1)
+    busiest = _busiest(ctx, width, room - top)
 
     def build() -> list[Line]:
-        below = (networks, _column(ports, stacks, bottom))
-        return side_by_side(blocks, top_widths, top) + side_by_side(
-            below, bottom_widths, bottom, divider_columns(top_widths)
-        )
+        lines, above = side_by_side(blocks, top_widths, top), divider_columns(top_widths)
+        if networks is not None:
+            lines += side_by_side((networks, _column(ports, stacks, bottom)), bottom_widths, bottom, above)
+            above = divider_columns(bottom_widths)
+        for block in busiest:
+            lines += side_by_side((block,), (width,), len(block.rows) + 1, above)
+        return lines
 
-    return _LAYOUT.get((*blocks, networks, ports, stacks), build, hash((width, height)))
-
-
-def _top_height(ctx: RenderContext, swarm: Block, height: int) -> int:
-    """Returns the height of the upper blocks: their content, or the full height if too little would remain below."""
-    needed = max(len(swarm.rows), min(len(ctx.snapshot.nodes), 8) + 3) + 1
-    # The lower blocks need at least five rows, or are omitted.
-    top = min(needed, height) if height < needed + 6 else needed
-    return height if height - top < 5 else top
+    return _LAYOUT.get((*blocks, networks, ports, stacks, *busiest), build, hash((width, height)))
 
 
 def _column(upper: Block, lower: Block, height: int) -> Block:
-    """Stacks two blocks in one column; the upper one is truncated first."""
+    """Stacks two blocks in one column. The lower block is omitted if there is no room for both."""
     room = height - 1
-    below = min(len(lower.rows), max(room // 3, 1))
-    above = room - below - 1
-    if above < 2:
-        return Block(upper.title, tuple(clip_rows(upper.rows, room)), upper.right)
-    first = list(clip_rows(upper.rows, above))
-    first += [BLANK] * (above - len(first))
-    return Block(upper.title, (*first, lower, *clip_rows(lower.rows, below)), upper.right)
+    below = min(len(lower.rows), max(room - 1 - len(upper.rows), room // 3, 2))
+    above = min(len(upper.rows), room - below - 1)
+    if not below or above < min(len(upper.rows), 3):
+        return upper
+    return Block(upper.title, (*clip_rows(upper.rows, above), lower, *clip_rows(lower.rows, below)), upper.right)
 
 
 def _share(width: int, parts: tuple[int, ...]) -> tuple[int, ...]:
-    """Splits ``width``, minus the dividers, in the proportions of ``parts``."""
+    """Splits ``width`` into column widths in the proportions of ``parts``, leaving one cell for each divider."""
     room = width - len(parts) + 1
     sizes = [room * part // sum(parts) for part in parts]
     sizes[-1] += room - sum(sizes)
@@ -165,6 +193,10 @@ def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
     top = min(len(short.rows) + 1, height)
     parts = [(short, top)]
     room = height - top
+    rows = min(len(s.nodes), _MIN_NODES) + 2
+    if s.nodes and room >= rows + 3:
+        parts.append((_nodes(ctx, cells, rows, summary=False), rows))
+        room -= rows
     if room >= 2:
         shown = _networks_short(ctx, cells, room - 1)
         below = min(len(shown.rows) + 1, room)
@@ -173,6 +205,8 @@ def _narrow(ctx: RenderContext, width: int, height: int) -> list[Line]:
     if room >= 3 and s.stacks:
         stacks = _stacks(ctx, cells)
         parts.append((stacks, min(room, len(stacks.rows) + 1)))
+        room -= parts[-1][1]
+    parts += [(block, len(block.rows) + 1) for block in _busiest(ctx, width, room)]
     return _LAYOUT.get(
         tuple(block for block, _ in parts),
         lambda: [row for block, rows in parts for row in side_by_side((block,), (width,), rows)],
@@ -193,9 +227,9 @@ def _non_manager(ctx: RenderContext, engine: EngineInfo, width: int) -> list[Lin
     engine_sheet.fact("size", f"{engine.cpus} cpu, {size(engine.memory)}" if engine.memory else "")
     run = sum(1 for c in s.containers.values() if c.state == "running")
     engine_sheet.fact(
-        "containers", f"{number(run)} of {number(len(s.containers))} running", ("   6 lists them", "muted")
+        "containers", f"{number(run)} of {number(len(s.containers))} running", ("   6: list containers", "muted")
     )
-    engine_sheet.fact("networks", number(len(s.networks)), ("   5 lists them", "muted"))
+    engine_sheet.fact("networks", number(len(s.networks)), ("   5: list networks", "muted"))
     engine_sheet.fact("images", number(engine.images) if engine.images else "")
     next_ = Sheet(ctx, cells)
     if membership.state in ("active", "pending", "error", "locked"):
@@ -205,10 +239,10 @@ def _non_manager(ctx: RenderContext, engine: EngineInfo, width: int) -> list[Lin
         title = "No swarm yet"
         next_.fact("swarm", state("none", "this engine is not in a swarm"))
         address = membership.node_addr or "ADDRESS"
-        next_.fact("start one", (ctx.hint("^n"), "strong bold"), (" here: ", "muted"),
+        next_.fact("to create", (ctx.hint("^n"), "strong bold"), (" here: ", "muted"),
                    command_line("docker swarm init --advertise-addr", address))  # fmt: skip
-        next_.fact("join one", ("a manager lets it in over SSH: n in its Nodes", ""))
-        next_.text(("By hand: docker swarm join --token TOKEN MANAGER:2377, as :tokens shows it there", "muted"))
+        next_.fact("to join", ("add it from a manager over SSH: press n in Nodes", ""))
+        next_.text(("Or: docker swarm join --token TOKEN MANAGER:2377 (:tokens on a manager)", "muted"))
     out = side_by_side((Block("This engine", engine_sheet.lines),), (width,), len(engine_sheet.lines) + 1)
     out.append(BLANK)
     out += side_by_side((Block(title, next_.lines),), (width,), len(next_.lines) + 1)
@@ -222,7 +256,7 @@ def _non_manager(ctx: RenderContext, engine: EngineInfo, width: int) -> list[Lin
 def _member(sheet: Sheet, engine: EngineInfo) -> None:
     membership = engine.swarm
     status = {
-        "active": state("ready", "member, a worker"),
+        "active": state("ready", "member (worker)"),
         "pending": state("waiting", "still joining"),
         "error": state("failed", "error"),
         "locked": state("locked", "locked: needs the unlock key"),
@@ -231,7 +265,7 @@ def _member(sheet: Sheet, engine: EngineInfo) -> None:
     sheet.verbatim(membership.error, "err", indent=11)
     if membership.state == "locked":
         sheet.fact(
-            "unlock", (sheet.ctx.hint("^n"), "strong bold"), (" asks for the key: ", "muted"), "docker swarm unlock"
+            "unlock", (sheet.ctx.hint("^n"), "strong bold"), (" prompts for the key: ", "muted"), "docker swarm unlock"
         )
         return
     sheet.fact("node id", membership.node_id)
@@ -245,7 +279,7 @@ def _member(sheet: Sheet, engine: EngineInfo) -> None:
             hang=2,
         )
         first = managers[0].rpartition(":")[0] if managers else "MANAGER"
-        sheet.fact("go there", command_line("dnet-tui -H", f"ssh://USER@{first}"))
+        sheet.fact("connect", command_line("dnet-tui -H", f"ssh://USER@{first}"))
 
 
 __all__ = ["FINDINGS", "WIDE", "overview"]

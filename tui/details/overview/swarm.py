@@ -1,28 +1,34 @@
-"""Blocks of the Overview about the swarm as a whole: quorum and settings, nodes, services, stacks."""
+"""The Overview's swarm-wide blocks: quorum and settings, nodes, services and stacks."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from heapq import nsmallest
 
 from backends.model import Kind, Node
+from backends.model.load import ID_LENGTH, NEAR_LIMIT, NodeLoad
 from backends.state.evaluation import services_health
 from backends.state.health import node_health, quorum
+from backends.state.load import load_of
 from backends.state.severity import rank, severity
+from backends.state.wording import count_of
 from tui.details.blocks import Block
+from tui.details.load import cpu_line, memory_line, metric_line
 from tui.details.node import availability_line, node_state_line, role_line, running_on, tasks_known
 from tui.details.sheet import Sheet, spaced, tally
 from tui.details.stack import stack_services, stack_state_line, stack_tasks
 from tui.details.task import task_state
-from tui.look.symbols import gauge, health_state, state, sym
+from tui.locations import Location
+from tui.look.symbols import health_state, histogram, state, sym
 from tui.tables.spec import RenderContext
 from tui.text.ago import duration, number, plural
 from tui.text.fit import cut_line, fit, line_width, width
-from tui.text.span import Line, Span, line
+from tui.text.span import Align, Line, Span, line
 
 
 def quorum_line(ctx: RenderContext) -> Line:
-    """``● healthy, 3 of 3 managers``."""
+    """Formats the quorum state: ``● healthy, 3 of 3 managers``."""
     q = quorum(ctx.snapshot)
     if q.word == "unknown":
         return state("unknown", "unknown")
@@ -31,22 +37,25 @@ def quorum_line(ctx: RenderContext) -> Line:
 
 
 def fault_tolerance(ctx: RenderContext) -> str:
-    """Returns ``tolerates the loss of 1 manager``, or a warning."""
+    """Describes how many managers may fail without losing quorum, such as ``can lose 1 manager``."""
     q = quorum(ctx.snapshot)
     if not q.held:
-        return f"{q.needed} are needed; the swarm accepts no changes" if q.managers else ""
+        return f"{q.needed} needed; the swarm accepts no changes" if q.managers else ""
     if not q.survives:
-        return "cannot lose a manager"
-    return f"survives the loss of {plural(q.survives, 'manager')}"
+        return "no fault tolerance"
+    return f"can lose {plural(q.survives, 'manager')}"
 
 
 def task_counts(ctx: RenderContext) -> Line:
-    """``72 running, 3 failing, 1 pending``; empty before tasks were listed."""
+    """Formats the swarm's task counts: ``72 running, 3 failing, 1 pending``.
+
+    Until the task list is loaded, only running and desired tasks are counted, from the services.
+    """
     s = ctx.snapshot
     if not tasks_known(s):
         health = services_health(s, ctx.now).values()
         running, desired = sum(h.running for h in health), sum(h.wanted for h in health if h.word != "complete")
-        return line(f"{number(running)} of {number(desired)} running") if s.services else ()
+        return line(count_of(running, desired, "running")) if s.services else ()
     states: Counter[str] = Counter()
     for task in s.tasks.values():
         if not task.is_over and task.desired_state not in ("shutdown", "remove"):
@@ -57,7 +66,7 @@ def task_counts(ctx: RenderContext) -> Line:
 
 
 def swarm_block(ctx: RenderContext, cells: int) -> Block:
-    """Quorum, leader, managers, engines and the settings of the whole swarm."""
+    """Renders the quorum, leader, managers, engines and swarm-wide settings."""
     s = ctx.snapshot
     q = quorum(s)
     sheet = Sheet(ctx, cells)
@@ -70,7 +79,8 @@ def swarm_block(ctx: RenderContext, cells: int) -> Block:
         sheet.fact("", address)
     others = [n for n in s.nodes.values() if n.manager is not None and n is not q.leader]
     marks = [_manager_mark(n) for n in sorted(others, key=lambda n: n.name)]
-    sheet.fact("managers", spaced(*marks))
+    for index, row in enumerate(flow(marks, cells - sheet.label, len(marks))):
+        sheet.fact("" if index else "managers", row)
     versions = Counter(n.engine_version for n in s.nodes.values() if n.engine_version)
     version_texts = [
         f"{v} on {n}" if i else f"{v} on {plural(n, 'node')}" for i, (v, n) in enumerate(versions.most_common(3))
@@ -95,41 +105,91 @@ def _manager_mark(node: Node) -> Line:
     return line((sym("ok") if reachable else sym("fail"), "ok" if reachable else "err"), f" {node.name}")
 
 
-def nodes_block(ctx: RenderContext, cells: int, height: int) -> Block:
-    """Lists each node's state, role and tasks; unhealthy nodes come first if not all fit."""
+def nodes_block(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
+    """Lists each node's state, role, tasks, CPU and memory; unhealthy nodes come first if not all fit."""
     s = ctx.snapshot
     nodes = sorted(s.nodes.values(), key=_node_order)
-    room = max(height - 4, 1)
+    room = max(height - (4 if summary else 2), 1)
     if len(nodes) > room:
         nodes = sorted(nodes, key=lambda n: (rank(node_health(n).word), *_node_order(n)))[: room - 1]
-    counts = {n.id: len(running_on(n.id, s)) for n in s.nodes.values()} if tasks_known(s) else {}
-    max_count = max(counts.values(), default=0)
-    name_cells = max(8, min(16, max((width(n.name) for n in s.nodes.values()), default=8)))
-    bar = max(0, min(20, cells - name_cells - 33))
-    # All tasks are loaded only while a list needs them; until then show the address instead.
-    last = ("TASKS", 5) if counts else ("ADDRESS", 15)
-    head = (("NAME", name_cells), ("STATE", 10), ("ROLE", 8), last)
-    rows: list[Line] = [tuple((fit(t, size, "r" if t == "TASKS" else "l") + "  ", "muted") for t, size in head)]
-    for node in nodes:
-        drained = node.state == "ready" and node.availability != "active"
-        status = availability_line(node) if drained else node_state_line(node, ctx)
-        count = counts.get(node.id)
-        parts: list[Span] = [
-            *fit(line(node.name), name_cells, cut="m"),
-            ("  ", ""),
-            *fit(status, 10),
-            ("  ", ""),
-            *fit(role_line(node), 8),
-            ("  ", ""),
-            *(((node.address, "muted"),) if count is None else fit(line(str(count)), 5, "r")),
-        ]
-        if bar >= 6 and count is not None:
-            parts += [("  ", ""), *gauge(count, max_count, bar)]
+    columns = _node_columns(ctx, nodes)
+    sizes = {title: max([len(title), *map(line_width, values)]) for title, values in columns.items()}
+    sizes["NAME"] = min(sizes["NAME"], max(16, cells // 3))
+    if "CPU" in sizes:
+        # Fixed, so that the columns do not move with the values.
+        sizes["CPU"] = sizes["MEMORY"] = width("▲ 100 %")
+
+    def excess() -> int:
+        return sum(sizes.values()) + 2 * (len(sizes) - 1) - cells
+
+    for title in ("ADDRESS", "ROLE", "TASKS"):
+        if excess() > 0:
+            sizes.pop(title, None)
+    sizes["NAME"] = max(len("NAME"), sizes["NAME"] - max(0, excess()))
+    rows: list[Line] = []
+    for index in range(-1, len(nodes)):
+        parts: list[Span] = []
+        for title, size in sizes.items():
+            value = columns[title][index] if index >= 0 else ((title, "muted"),)
+            align: Align = "r" if title in ("TASKS", "CPU", "MEMORY") else "l"
+            parts += [("  " if parts else "", ""), *fit(value, size, align, "m")]
         rows.append(tuple(parts))
     if len(nodes) < len(s.nodes):
         rows.append(((f"{len(s.nodes) - len(nodes)} more", "faint"),))
-    rows += [(), ((node_counts(s.nodes.values()), "muted"),)]
+    if summary:
+        rows += [(), ((node_counts(s.nodes.values()), "muted"),)]
     return Block("Nodes", tuple(rows), number(len(s.nodes)))
+
+
+def _node_columns(ctx: RenderContext, nodes: Sequence[Node]) -> dict[str, list[Line]]:
+    """Returns the Overview's node table as cells by column title.
+
+    The task, CPU and memory columns are omitted until their data is loaded.
+    """
+    s = ctx.snapshot
+    columns = {
+        "NAME": [line(n.name) for n in nodes],
+        "STATE": [
+            availability_line(n) if n.state == "ready" and n.availability != "active" else node_state_line(n, ctx)
+            for n in nodes
+        ],
+        "ROLE": [role_line(n) for n in nodes],
+        "ADDRESS": [line((n.address, "muted")) for n in nodes],
+    }
+    if tasks_known(s):
+        columns["TASKS"] = [line(str(len(running_on(n.id, s)))) for n in nodes]
+    loads = [s.load.get(n.id, NodeLoad()) for n in nodes]
+    if any(load.cores for load in loads):
+        columns["CPU"] = [_usage(load.cpu, 100 * load.cores) for load in loads]
+        columns["MEMORY"] = [_usage(load.memory_used, load.memory) for load in loads]
+    return columns
+
+
+def _usage(used: float, total: float) -> Line:
+    """Formats usage as a percentage, with a warning symbol near the limit; empty if the total is unknown."""
+    return metric_line(f"{100 * used / total:.0f} %", used >= NEAR_LIMIT * total) if total else ()
+
+
+def busiest_block(ctx: RenderContext, cells: int, count: int) -> Block:
+    """Lists the ``count`` containers that use the most CPU. The block is empty until metrics are available."""
+    from tui.tables.top import TOP
+
+    s = ctx.snapshot
+    loads = [(row, load) for row in TOP.rows(s, Location("top")) if (load := load_of(s, row.key)) is not None]
+    name_cells = min(max((width(row.name) for row, _ in loads), default=0), cells - 40)
+    graph_cells = min(cells - name_cells - 42, 60)
+
+    def table_row(name: Line, node: Line, cpu: Line, memory: Line, graph: Line = ()) -> Line:
+        first = (*fit(name, max(name_cells, 8), cut="m"), ("  ", ""), *fit(node, 16, cut="m"))
+        return (*first, *fit(cpu, 10, "r"), *fit(memory, 12, "r"), ("  " if graph else "", ""), *graph)
+
+    rows = [table_row(*(line((title, "muted")) for title in ("NAME", "NODE", "CPU", "MEMORY")))] if loads else []
+    for row, load in nsmallest(count, loads, key=lambda pair: (-round(pair[1].cpu), pair[0].name)):
+        past = [one.cpu for one in ctx.history(row.container.id[:ID_LENGTH])]
+        graph = histogram(past, graph_cells, top=max([100.0, *past]))[0] if past and graph_cells >= 8 else ()
+        node = line((s.node_name(row.container.node_id), "muted"))
+        rows.append(table_row(line(row.name), node, cpu_line(load), memory_line(load), graph))
+    return Block("Busiest containers", tuple(rows), ":top shows all")
 
 
 def _node_order(node: Node) -> tuple[int, str]:
@@ -137,11 +197,11 @@ def _node_order(node: Node) -> tuple[int, str]:
 
 
 def node_counts(nodes: Iterable[Node]) -> str:
-    """Returns a summary such as ``6 active, 1 drained, 1 down``."""
+    """Counts nodes by state, such as ``6 active, 1 drained, 1 down``."""
     states: Counter[str] = Counter()
     for node in nodes:
-        states["take tasks" if node.takes_tasks else node_health(node).word] += 1
-    order = sorted(states.items(), key=lambda item: (item[0] != "take tasks", rank(item[0]), item[0]))
+        states["active" if node.takes_tasks else node_health(node).word] += 1
+    order = sorted(states.items(), key=lambda item: (item[0] != "active", rank(item[0]), item[0]))
     return ", ".join(f"{count} {word}" for word, count in order)
 
 
@@ -168,6 +228,10 @@ def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
         )
         # Every state that follows needs a row of its own.
         room = max(1, left - len(rows) - (len(states) - index - 1))
+        if room > 1 and max(map(line_width, members)) > cells - 16:
+            # The names do not fit beside the state, so they go below it.
+            rows += [head, *((("  ", ""), *row) for row in flow(members, cells - 2, room - 1))]
+            continue
         flowed = flow(members, max(cells - 16, 12), room)
         for number_, row in enumerate(flowed):
             rows.append((*(head if number_ == 0 else ((" " * 16, ""),)), *row))
@@ -177,28 +241,24 @@ def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
 
 
 def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:
-    """Flows items, three cells apart, into at most ``rows`` rows; the last row counts any overflow."""
-    out: list[list[Span]] = [[]]
-    used = 0
+    """Wraps items, three cells apart, into at most ``rows`` rows. The last row shows how many did not fit."""
+    out: list[list[Line]] = [[]]
     for index, item in enumerate(items):
-        size = line_width(item)
-        gap = 3 if used else 0
-        more = f"{len(items) - index} more"
-        last = len(out) == rows
-        reserve = width(more) + 3 if last and index < len(items) - 1 else 0
-        if used + gap + size + reserve > cells and used:
-            if last:
-                out[-1] += [("   ", ""), (more, "faint")]
-                return [cut_line(tuple(row), cells) for row in out]
+        if out[-1] and line_width(spaced(*out[-1], item)) > cells:
+            if len(out) == rows:
+                hidden = len(items) - index
+                while out[-1] and line_width(spaced(*out[-1], f"{hidden} more")) > cells:
+                    out[-1].pop()
+                    hidden += 1
+                out[-1].append(line((f"{hidden} more", "faint")))
+                break
             out.append([])
-            used, gap = 0, 0
-        out[-1] += [(" " * gap, ""), *item]
-        used += gap + size
-    return [cut_line(tuple(row), cells) for row in out]
+        out[-1].append(cut_line(item, cells, "m"))
+    return [spaced(*row) for row in out]
 
 
 def stacks_block(ctx: RenderContext, cells: int) -> Block:
-    """Each stack with its state, services and tasks."""
+    """Lists each stack with its state, services and tasks."""
     s = ctx.snapshot
     rows: list[Line] = []
     name_cells = max(8, min(20, cells // 4))
@@ -215,20 +275,22 @@ def stacks_block(ctx: RenderContext, cells: int) -> Block:
                 (counts, "muted"),
             )
         )
-    return Block("Stacks", tuple(rows) or (line(("No stacks yet.", "muted")),), number(len(s.stacks)))
+    return Block("Stacks", tuple(rows), number(len(s.stacks)))
 
 
 def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """The swarm in four rows, for screens of 80 columns."""
+    """Summarises the swarm in four rows, for 80-column screens."""
     s = ctx.snapshot
     q = quorum(s)
     parts: list[Line] = []
     if q.word != "unknown":
-        spare = f"survives the loss of {q.survives}" if q.held and q.survives else fault_tolerance(ctx)
+        spare = f"can lose {q.survives}" if q.held and q.survives else fault_tolerance(ctx)
         parts.append(line(health_state(q.word, f"{q.reachable} of {q.managers}, {spare}")))
     if q.leader is not None:
-        local_note = ", this node" if q.leader.id == s.node_id else ""
-        parts.append(line(("leader ", "muted"), (sym("leader"), "accent"), f" {q.leader.name}{local_note}"))
+        leader = line(("leader ", "muted"), (sym("leader"), "accent"), f" {q.leader.name}")
+        local = line(leader, ", this node" if q.leader.id == s.node_id else "")
+        # Leave out the note, and then the leader, rather than cut the row.
+        parts += [variant for variant in (local, leader) if 10 + line_width(spaced(*parts, variant)) <= cells][:1]
     nodes = Counter(node_health(n).word for n in s.nodes.values())
     services = Counter(h.word for h in services_health(s, ctx.now).values())
     rows = (

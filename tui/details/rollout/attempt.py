@@ -1,4 +1,4 @@
-"""Details of one replica's attempt in a rollout: state, last log lines, an explanation and the update policy."""
+"""The detail pane of one task in a rolling update: state, last log lines, error explanation and update policy."""
 
 from __future__ import annotations
 
@@ -13,13 +13,16 @@ from tui.details.rollout.rollout import change_line, counts_line, failures_line,
 from tui.details.sheet import Sheet, one_row, spaced
 from tui.details.task import explain_error, note, previous_image_note, task_state_line
 from tui.tables.spec import Detail, RenderContext
-from tui.text.ago import age, duration
+from tui.text.ago import age, duration, ordinal
 from tui.text.fit import cut_line, image_line, wrap
 from tui.text.span import Line, line
 
 
-def attempt_detail(lane: Replica, task: Task, number: int, run: Rollout, ctx: RenderContext, cells: int) -> Detail:
-    """Describes a task of a replica. ``number`` counts its attempts, 0 for one before the rollout."""
+def attempt_detail(replica: Replica, task: Task, number: int, run: Rollout, ctx: RenderContext, cells: int) -> Detail:
+    """Builds the detail pane of one task of a replica in a rolling update.
+
+    ``number`` counts the replica's attempts to start a new task, from 1; it is 0 for a task that predates the update.
+    """
     sheet = Sheet(ctx, cells, label=13)
     sheet.fact("state", _state(task, ctx))
     sheet.fact("node", ctx.snapshot.node_name(task.node_id) if task.node_id else "none yet")
@@ -42,11 +45,11 @@ def attempt_detail(lane: Replica, task: Task, number: int, run: Rollout, ctx: Re
     policy_block(sheet, run)
     command = rollout_command(run)
     sheet.command(command)
-    return Detail(attempt_title(lane, number, ctx), sheet.lines, _compact(task, run, ctx, cells), command)
+    return Detail(attempt_title(replica, number, ctx), sheet.lines, _compact(task, run, ctx, cells), command)
 
 
 def _state(task: Task, ctx: RenderContext) -> Line:
-    """``✗ failed, exit 1, after 4 s``."""
+    """Formats the task's state: ``✗ failed, exit 1, after 4 s``."""
     parts = [f"exit {task.exit_code}" if task.exit_code and task.is_over else ""]
     at = state_time(task)
     if task.failed and task.created and at >= task.created:
@@ -76,7 +79,10 @@ def _compact(task: Task, run: Rollout, ctx: RenderContext, cells: int) -> tuple[
 
 
 def rollout_command(run: Rollout) -> str:
-    """Returns the docker command that repeats the change if it is still known, otherwise one that shows its tasks."""
+    """Returns the docker command equivalent to a rollout: ``service update --image`` or ``service rollback``.
+
+    For any other kind of change, returns ``docker service ps`` instead.
+    """
     name = run.service.name
     if run.phase.is_rollback and run.sides.manual:
         return command_line("docker service rollback", name)
@@ -86,7 +92,7 @@ def rollout_command(run: Rollout) -> str:
 
 
 def rollout_detail(run: Rollout, ctx: RenderContext, cells: int) -> Detail:
-    """The detail of a rollout in the list."""
+    """Describes a rollout, for the detail pane of the rollout list."""
     sheet = Sheet(ctx, cells, label=13)
     sheet.text(phase_line(run), "   ", change_line(run))
     sheet.text(counts_line(run))
@@ -95,7 +101,7 @@ def rollout_detail(run: Rollout, ctx: RenderContext, cells: int) -> Detail:
         sheet.gap()
         sheet.text(run.convergence.message)
     elif run.convergence.failures:
-        sheet.head("Newest failure")
+        sheet.head("Latest failure")
         sheet.verbatim(run.convergence.failures[0], "err")
     policy_block(sheet, run)
     command = rollout_command(run)
@@ -115,7 +121,7 @@ def _can_roll_back(run: Rollout) -> bool:
 
 
 def policy_block(sheet: Sheet, run: Rollout) -> None:
-    """Update policy, and what a rollback would do."""
+    """Adds a service's update or rollback settings to a detail pane, and what a rollback would do now."""
     config = run.config
     sheet.head("Rollback policy" if run.phase.is_rollback else "Update policy")
     pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
@@ -135,19 +141,19 @@ def _on_failure(run: Rollout) -> str:
         return "continues"
     verb = "rolls back" if run.action == "rollback" else "pauses"
     ratio = config.max_failure_ratio
-    return f"{verb} once more than {ratio:.0%} fail" if ratio else f"{verb} at the first one"
+    return f"{verb} once more than {ratio:.0%} fail" if ratio else f"{verb} at the first failure"
 
 
 def _rollback_preview(run: Rollout) -> tuple[Line, ...]:
-    """Image, number of replicas and duration of a rollback."""
+    """Renders what a rollback would do: the image to return to, the number of replicas and the estimated time."""
     config = policy(run.service, rollback=True)
     changed = sum(
-        1 for lane in run.replicas if lane.step not in (ReplicaStep.WAITING, ReplicaStep.NEXT, ReplicaStep.KEPT)
+        1 for replica in run.replicas if replica.step not in (ReplicaStep.WAITING, ReplicaStep.NEXT, ReplicaStep.KEPT)
     )
     batch_size = config.parallelism or max(1, changed)
     pace = "all at once" if not config.parallelism else f"{config.parallelism} at a time"
     back = run.sides.other if run.sides.images_differ else ""
-    first = line(image_line(short_image(back)), ", ") if back else line("old settings, ")
+    first = line(image_line(short_image(back)), ", ") if back else line("previous settings, ")
     rounds = -(-changed // batch_size) if changed else 0
     seconds = rounds * (2.0 + config.delay) + config.monitor
     estimate = (
@@ -156,10 +162,10 @@ def _rollback_preview(run: Rollout) -> tuple[Line, ...]:
     return (first, line(estimate))
 
 
-def attempt_title(lane: Replica, number: int, ctx: RenderContext) -> str:
-    """``Slot 4, first attempt``."""
-    who = f"Slot {lane.slot}" if lane.slot else ctx.snapshot.node_name(lane.node_id)
+def attempt_title(replica: Replica, number: int, ctx: RenderContext) -> str:
+    """Returns the detail pane's title for a task in a rolling update, such as ``Slot 4, first attempt``."""
+    who = f"Slot {replica.slot}" if replica.slot else ctx.snapshot.node_name(replica.node_id)
     if not number:
         return f"{who}, before the update"
     ordinals: Sequence[str] = ("first", "second", "third", "fourth", "fifth")
-    return f"{who}, {ordinals[number - 1] if number <= len(ordinals) else f'{number}th'} attempt"
+    return f"{who}, {ordinals[number - 1] if number <= len(ordinals) else ordinal(number)} attempt"

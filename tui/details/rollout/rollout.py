@@ -1,4 +1,4 @@
-"""Formats a rollout: the change, its progress, and its failures against the allowed number."""
+"""Formats a rollout: the change, its progress, and its failure count and limit."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from backends.rollouts.rollout import Phase, Replica, ReplicaStep, Rollout
-from backends.state.wording import listing, short_image
+from backends.state.wording import count_of, listing, short_image
 from tui.details.sheet import spaced
 from tui.look.symbols import gauge, sym
 from tui.tables.spec import RenderContext
@@ -32,11 +32,11 @@ STEPS: Mapping[ReplicaStep, tuple[str, str, str]] = MappingProxyType(
     {
         ReplicaStep.DONE: ("check", "ok", "new"),
         ReplicaStep.MONITORING: ("changing", "chg", "new"),
-        ReplicaStep.STARTING: ("changing", "chg", "starts"),
-        ReplicaStep.RETRYING: ("changing", "chg", "again"),
+        ReplicaStep.STARTING: ("changing", "chg", "start"),
+        ReplicaStep.RETRYING: ("changing", "chg", "retry"),
         ReplicaStep.PENDING: ("look", "warn", "pending"),
         ReplicaStep.FAILED: ("fail", "err", "failed"),
-        ReplicaStep.STOPPING: ("changing", "chg", "stops"),
+        ReplicaStep.STOPPING: ("changing", "chg", "stop"),
         ReplicaStep.NEXT: ("ended", "off", "next"),
         ReplicaStep.WAITING: ("ended", "off", "old"),
         ReplicaStep.KEPT: ("ended", "off", "old"),
@@ -53,19 +53,19 @@ _COUNTS = 44
 
 
 def phase_line(run: Rollout) -> Line:
-    """Formats the phase, such as ``◐ updating``; success is not emphasised."""
+    """Formats a rollout's phase with its symbol, such as ``◐ updating``."""
     name, tone = PHASES[run.phase]
     return ((sym(name), tone), (f" {run.phase}", "" if tone == "ok" else f"{tone} bold"))
 
 
 def step_line(step: ReplicaStep) -> Line:
-    """``✓ done``."""
+    """Formats how far a replica has got in a rolling update, such as ``✓ done``."""
     name, tone, _ = STEPS[step]
     return ((sym(name), tone), (f" {step}", tone if tone in ("err", "warn", "chg") else ""))
 
 
 def tag(image: str) -> str:
-    """The tag of an image, or the head of its digest."""
+    """Returns an image's tag, or the first characters of its digest."""
     name, _, digest = image.partition("@")
     head, colon, suffix = name.rpartition(":")
     if colon and "/" not in suffix:
@@ -74,7 +74,10 @@ def tag(image: str) -> str:
 
 
 def versions(run: Rollout) -> tuple[str, str]:
-    """Returns legend labels for before and after: the tags, or generic labels if only settings differ."""
+    """Returns labels for the old and new version in a rollout's legend.
+
+    These are the image tags, or generic words such as "before" and "new" if the image did not change.
+    """
     parts = run.sides
     if not parts.images_differ:
         return ("before", "tried") if parts.is_rollback else ("before", "new")
@@ -84,10 +87,10 @@ def versions(run: Rollout) -> tuple[str, str]:
 
 
 def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = ()) -> Line:
-    """Summarises the change, such as ``shop/api:2.8.0 → shop/api:2.8.1``.
+    """Summarises what a rollout changes, such as ``shop/api:2.8.0 → shop/api:2.8.1``.
 
-    To fit in ``cells`` the second image is shortened to its tag. ``changed_settings`` names the settings that differ,
-    if known.
+    If the line is wider than ``cells``, the second image is shortened to its tag. ``changed_settings`` names the
+    settings that differ, if known.
     """
     parts = run.sides
     if not parts.images_differ:
@@ -97,7 +100,7 @@ def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = 
             # The swarm updates a new service once itself, after allocating its addresses.
             is_new = created is not None and updated is not None and updated - created < _CREATION_WINDOW
             return spaced(image, ("new service" if is_new else "no update in progress", "muted"))
-        return spaced(image, (listing(changed_settings, max_items=3) or "other settings, or forced", "muted"))
+        return spaced(image, (listing(changed_settings, max_items=3) or "config change, or forced", "muted"))
     old, new = parts.other, parts.image
     to: Span = (f" {sym('to')} ", "muted")
     back: Span = ("back to " if parts.is_rollback else "", "muted")
@@ -133,25 +136,30 @@ def time_line(run: Rollout, ctx: RenderContext, *, short: bool = False) -> Line:
 
 
 def counts_line(run: Rollout, *, short: bool = False) -> Line:
-    """``3 of 8 on the new image``; ``short`` is ``3 of 8 new``."""
+    """Formats a rollout's progress as ``3 of 8 on the new image``, or ``3 of 8 new`` with ``short``."""
     if not run.tasks_listed:
-        return (("loading its tasks", "muted"),)
+        return (("loading tasks", "muted"),)
     if run.phase.is_rollback:
-        what = (
-            "back" if short else f"back on {fit_image(run.sides.image, 24)}" if run.sides.images_differ else "as before"
+        label = (
+            "back"
+            if short
+            else f"back on {fit_image(run.sides.image, 24)}"
+            if run.sides.images_differ
+            else "rolled back"
         )
     elif run.service.update is None:
-        what = "running"
+        label = "running"
     else:
-        what = "new" if short else "on the new image" if run.sides.images_differ else "replaced"
-    return line((f"{run.done} of {run.desired}", "strong bold"), f" {what}")
+        label = "new" if short else "on the new image" if run.sides.images_differ else "replaced"
+    counts, _, rest = count_of(run.done, run.desired, label).partition(f" {label}")
+    return line((counts, "strong bold"), f" {label}{rest}")
 
 
-_ENDS = MappingProxyType({"pause": ("pause", "pauses it"), "rollback": ("rollback", "rolls it back")})
+_ENDS = MappingProxyType({"pause": ("pause", "pauses the update"), "rollback": ("rollback", "triggers a rollback")})
 
 
 def failures_line(run: Rollout) -> Line:
-    """``1 failure of 2 allowed before rollback``: how close it is to its failure action."""
+    """Formats the failure count and limit: ``1 failure of 2 allowed before rollback``."""
     count = plural(run.failures, "failure")
     tone = "err bold" if run.failures else "muted"
     if run.service.update is None:
@@ -159,7 +167,7 @@ def failures_line(run: Rollout) -> Line:
     if run.allowed is None:
         text = "continues on failure"
         return line((count, tone), (f"; {text}", "muted")) if run.failures else ((text, "muted"),)
-    noun, verb = _ENDS.get(run.action, (run.action, f"ends in {run.action}"))
+    noun, verb = _ENDS.get(run.action, (run.action, f"triggers {run.action}"))
     if run.phase in (Phase.PAUSED, Phase.ROLLBACK_PAUSED) or (run.phase.is_rollback and run.failures):
         return line((count, tone), (f", {run.allowed or 'none'} allowed", "muted"))
     if run.phase in (Phase.ROLLED_BACK, Phase.DONE):
@@ -179,7 +187,7 @@ def cause(run: Rollout) -> str:
 
 
 def head_lines(run: Rollout, ctx: RenderContext, cells: int, changed_settings: Sequence[str] = ()) -> tuple[Line, ...]:
-    """Renders the page's header, always six rows so that the content below does not move."""
+    """Renders the rollout page's header, always six rows so that the content below does not move."""
     first = spaced(phase_line(run), change_line(run, cells - 50, changed_settings), time_line(run, ctx), gap=6)
     reason = cause(run)
     tone = PHASES[run.phase][1] if not run.phase.in_progress else "err"
@@ -203,35 +211,35 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
     if run.replicas and len(run.replicas) * SEGMENT <= room:
         bars: list[Span] = []
         labels: list[Span] = []
-        for lane in run.replicas:
-            _, tone, _ = STEPS[lane.step]
+        for replica in run.replicas:
+            _, tone, _ = STEPS[replica.step]
             bars += [(sym("heavy") * (SEGMENT - 1), "line" if tone == "off" else tone), (" ", "")]
-            labels += fit(lane_label(lane, run, ctx), SEGMENT)
+            labels += fit(lane_label(replica, run, ctx), SEGMENT)
         return (*label, *bars), (*pad, *labels)
     wide = max(10, min(60, room))
     bar = gauge(run.done, max(1, run.desired), wide, "ok" if run.done else "")
     return (*label, *bar), fit((*pad, *step_counts(run)), _LABEL + wide)
 
 
-def lane_label(lane: Replica, run: Rollout, ctx: RenderContext, short: bool = False) -> Line:
-    """Returns a replica's label below its gauge segment: ``4 ◐ retry``."""
-    name, tone, label = STEPS[lane.step]
-    if lane.step is ReplicaStep.DONE:
-        unchanged = lane.current is not None and not run.sides.is_new(lane.current)
+def lane_label(replica: Replica, run: Rollout, ctx: RenderContext, short: bool = False) -> Line:
+    """Formats the label below a replica's part of the progress bar: slot and state, such as ``4 ◐ retry``."""
+    name, tone, label = STEPS[replica.step]
+    if replica.step is ReplicaStep.DONE:
+        unchanged = replica.current is not None and not run.sides.is_new(replica.current)
         label = "back" if run.phase.is_rollback else "runs" if unchanged or run.service.update is None else "new"
-    who = str(lane.slot) if lane.slot else fit(ctx.snapshot.node_name(lane.node_id), 7, cut="m").rstrip()
+    who = str(replica.slot) if replica.slot else fit(ctx.snapshot.node_name(replica.node_id), 7, cut="m").rstrip()
     bold = f"{tone} bold" if tone in ("err", "warn") else tone if tone == "chg" else ""
-    suffix = "" if short or (not lane.slot and len(who) > 3) else f" {label}"
+    suffix = "" if short or (not replica.slot and len(who) > 3) else f" {label}"
     return line((f"{who} ", ""), (sym(name), tone), (suffix, bold))
 
 
 def step_counts(run: Rollout) -> Line:
-    """Counts replicas per step, for when there is no room to show each one."""
+    """Formats the number of replicas at each rollout step. Used when there is no room to show every replica."""
     if not run.tasks_listed:
         return ()
     counts: dict[ReplicaStep, int] = {}
-    for lane in run.replicas:
-        counts[lane.step] = counts.get(lane.step, 0) + 1
+    for replica in run.replicas:
+        counts[replica.step] = counts.get(replica.step, 0) + 1
     return spaced(*(line(f"{count} ", step_line(step)) for step, count in sorted(counts.items(), key=_order)), gap=2)
 
 
@@ -242,7 +250,7 @@ def _order(item: tuple[ReplicaStep, int]) -> int:
 def compact_lines(
     run: Rollout, ctx: RenderContext, cells: int, changed_settings: Sequence[str] = ()
 ) -> tuple[Line, ...]:
-    """Three rows for 80x24."""
+    """Summarises the rollout in three rows, for 80x24 terminals."""
     reason = cause(run)
     when = time_line(run, ctx, short=True)
     first = spaced(phase_line(run), change_line(run, cells - 34, changed_settings), gap=2)
@@ -256,6 +264,6 @@ def compact_lines(
     # While the rollout runs, errors are shown with their replicas below.
     third: Line = ((reason, PHASES[run.phase][1]),) if reason and not run.phase.in_progress else ()
     if not third:
-        labels = spaced(*(lane_label(lane, run, ctx) for lane in run.replicas), gap=2)
+        labels = spaced(*(lane_label(replica, run, ctx) for replica in run.replicas), gap=2)
         third = labels if line_width(labels) <= cells else step_counts(run)
     return cut_line(first, cells), cut_line(second, cells), cut_line(third, cells)

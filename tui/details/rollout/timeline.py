@@ -25,7 +25,7 @@ _TONES = {IntervalKind.BEFORE: "muted", IntervalKind.STARTING: "chg", IntervalKi
 
 
 class Scale:
-    """Maps times to columns: ``unit`` seconds per tick, beginning at ``start``."""
+    """The time axis of a rollout's timeline: maps timestamps to screen columns, with ``unit`` seconds per tick."""
 
     def __init__(self, begin: float, end: float, cells: int) -> None:
         self.cells = max(MARK, cells)
@@ -36,11 +36,11 @@ class Scale:
         self.start = (begin // self.unit - (1 if begin % self.unit < self.unit / 2 else 0)) * self.unit
 
     def cell(self, when: float) -> int:
-        """Returns the column of a time, which may be out of range."""
+        """Returns the column for a timestamp. The column may lie outside the visible range."""
         return int((when - self.start) / self.unit * MARK)
 
     def head(self, now: float) -> Line:
-        """Renders the tick labels, in full at the first tick and at each new minute: ``14:31:20       :30``."""
+        """Renders the time axis labels. Within the same minute, only seconds are shown: ``14:31:20   :30``."""
         out, previous = "", ""
         for at in range(0, self.cells - 8, MARK):
             when = self.start + at / MARK * self.unit
@@ -52,48 +52,55 @@ class Scale:
 
 
 def format_unit(scale: Scale) -> str:
-    """Returns ``10 s per tick``."""
+    """Formats the scale's unit, e.g. ``10 s per tick``."""
     unit = scale.unit
     if unit < 60:
-        return f"{unit} s per mark"
-    return f"{unit // 60} min per mark" if unit < 3600 else f"{unit // 3600} h per mark"
+        return f"{unit} s per tick"
+    return f"{unit // 60} min per tick" if unit < 3600 else f"{unit // 3600} h per tick"
 
 
 def timeline(
     run: Rollout, ctx: RenderContext, cells: int, height: int, cursor: tuple[int, str] | None = None
 ) -> tuple[tuple[Line, ...], str]:
-    """Returns the timeline's rows within ``height``, and its unit label.
+    """Renders a rollout's timeline, one row per replica. Returns the rows and a label such as ``10 s per tick``.
 
-    ``cursor`` is the slot and node that must be visible.
+    ``cursor`` is the (slot, node ID) of the replica to keep visible.
     """
     if not run.replicas or height < 3 or cells < 40:
         return (), ""
-    label = 9 if all(lane.slot for lane in run.replicas) else 14
+    label = 9 if all(replica.slot for replica in run.replicas) else 14
     start, end = span(run, ctx.now)
     scale = Scale(start, end, cells - label)
     rows: list[Line] = [line(" " * label, scale.head(ctx.now))]
     legend = height >= 5
-    for lane in _shown(run.replicas, height - 1 - legend, cursor):
-        who = f"slot {lane.slot}" if lane.slot else ctx.snapshot.node_name(lane.node_id)
-        rows.append((*fit(((who, "muted"),), label, cut="m"), *_row(lane, run, scale, ctx, end)))
+    for replica in _shown(run.replicas, height - 1 - legend, cursor):
+        who = f"slot {replica.slot}" if replica.slot else ctx.snapshot.node_name(replica.node_id)
+        rows.append((*fit(((who, "muted"),), label, cut="m"), *_row(replica, run, scale, ctx, end)))
     if legend:
         rows += [BLANK] * (height - 1 - len(rows))
         rows.append(cut_line(line(" " * label, _legend(run)), cells))
     return tuple(rows), format_unit(scale)
 
 
-def _shown(lanes: Sequence[Replica], limit: int, cursor: tuple[int, str] | None) -> Sequence[Replica]:
-    if len(lanes) <= limit:
-        return lanes
-    at = next((i for i, lane in enumerate(lanes) if (lane.slot, lane.node_id if not lane.slot else "") == cursor), 0)
-    first = max(0, min(at - limit // 2, len(lanes) - limit))
-    return lanes[first : first + limit]
+def _shown(replicas: Sequence[Replica], limit: int, cursor: tuple[int, str] | None) -> Sequence[Replica]:
+    if len(replicas) <= limit:
+        return replicas
+    at = next(
+        (
+            i
+            for i, replica in enumerate(replicas)
+            if (replica.slot, replica.node_id if not replica.slot else "") == cursor
+        ),
+        0,
+    )
+    first = max(0, min(at - limit // 2, len(replicas) - limit))
+    return replicas[first : first + limit]
 
 
-def _row(lane: Replica, run: Rollout, scale: Scale, ctx: RenderContext, end: float) -> Line:
+def _row(replica: Replica, run: Rollout, scale: Scale, ctx: RenderContext, end: float) -> Line:
     last = max(1, min(scale.cells - 1, scale.cell(end)))
     cells: list[Span] = [(sym("gap"), "faint")] * last
-    for interval in intervals(lane, run, ctx.now):
+    for interval in intervals(replica, run, ctx.now):
         _draw(cells, interval, scale)
     now = ctx.now <= end
     mark: Span = ("▏" if now else " ", "accent")

@@ -14,17 +14,17 @@ from tui.forms.values import values_of
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads a container's settings, omitting its image's defaults."""
+    """Fetches a container's settings, omitting those that are its image's defaults."""
     container = cluster.snapshot.containers.get(scope[-1].id) if scope else None
     if container is None:
-        return Gathered(problem="The container is gone.")
+        return Gathered(problem="The container no longer exists.")
     equivalent = await read_equivalent(cluster, container.key, addresses=False)  # the original still uses its addresses
     values = values_of(run.SPEC, equivalent.request)
     values.pop("name", None)
     node = cluster.snapshot.nodes.get(container.node_id)
     values |= {"node": (node.name,)} if node is not None and node.id != cluster.snapshot.node_id else {}
     notes = (
-        "Volumes and folders are the same ones: both containers write to them." if container.mounts else "",
+        "Volumes and bind mounts are shared: both containers write to them." if container.mounts else "",
         f"Not copied: {listing(equivalent.omitted, 8)}." if equivalent.omitted else "",
     )
     return Gathered(values=values, note="\n".join(filter(None, notes)))

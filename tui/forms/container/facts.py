@@ -23,7 +23,7 @@ from tui.text.ago import size
 from tui.text.span import Line
 
 _RESTART = (
-    ("no", "is not started again, however it ends"),
+    ("no", "never restarted"),
     ("unless-stopped", "also after a reboot, unless you stopped it"),
     ("always", "also after a reboot, even if you stopped it"),
     ("on-failure:3", "up to three times, if its exit code is not 0"),
@@ -34,7 +34,7 @@ _RESTART = (
 
 
 def node_id(view: FormView) -> str:
-    """Returns the ID of the chosen node; empty for the connected one."""
+    """Returns the ID of the node chosen in the form; empty if none is, which means the connected engine."""
     node = find_node(view.ctx.snapshot, view.text("node")) if view.text("node") else None
     return node.id if node is not None else ""
 
@@ -44,14 +44,19 @@ def _node(view: FormView) -> Node | None:
 
 
 def _nodes(view: FormView) -> dict[str, str]:
-    """Returns by node ID why the node cannot run the container; empty if it can. The local node comes first."""
+    """Maps each node ID to the reason the node cannot run the container, or to an empty string if it can. The local
+    node comes first.
+    """
     snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
     return {node.id: skip_reason(node, snapshot) for node in nodes}
 
 
 def _image(view: FormView, id: str) -> str:
-    """Returns whether a node has the image or must pull it; empty while unknown."""
+    """Returns a hint on whether node ``id`` has the form's image: ``has the image`` or ``pulls the image``.
+
+    Empty if that is unknown.
+    """
     if not view.is_valid("IMAGE"):
         return ""
     have, checked = nodes_with_image(view)
@@ -66,45 +71,48 @@ def _ports_taken(view: FormView, id: str) -> list[int]:
 
 
 def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests eligible nodes with image, port and memory status; those with the image and free ports come first."""
+    """Returns completions for the node field: the nodes that can run the container.
+
+    Nodes on which the requested ports are free come first, and among them those that need not pull the image.
+    """
     nodes = view.ctx.snapshot.nodes
     ranked = []
     for id, why in _nodes(view).items():
         if why or typed.lower() not in nodes[id].name.lower():
             continue
         image, taken = _image(view, id), _ports_taken(view, id)
-        ports = f"port {listing(list(map(str, taken)))} taken" if taken else ""
+        ports = f"port {listing(list(map(str, taken)))} in use" if taken else ""
         text = "   ".join(filter(None, (image, ports, f"{size(nodes[id].memory)} memory")))
         ranked.append((bool(taken), image == "pulls the image", Candidate(nodes[id].name, text)))
     return tuple(one for *_, one in sorted(ranked, key=lambda row: row[:2]))
 
 
 def node_verdict(view: FormView) -> Line | None:
-    """Shows the number of nodes to choose from."""
+    """Returns the hint beside the node field: the number of eligible nodes, or ``this node`` for an empty field."""
     nodes = _nodes(view)
     if not view.text("node"):
         return quiet("this node" if len(nodes) > 1 else "this engine")
     count = sum(not why for why in nodes.values())
-    return quiet(f"{count} can take it") if view.is_valid("node") else None
+    return quiet(f"{count} eligible") if view.is_valid("node") else None
 
 
 def node_below(view: FormView) -> Line | None:
-    """Shows the nodes that cannot run it, with the reason."""
+    """Returns the hint below the node field: the nodes that cannot run the container, with the reasons."""
     nodes = view.ctx.snapshot.nodes
     others = [f"{nodes[id].name}: {why}" for id, why in _nodes(view).items() if why]
-    return quiet(f"not {listing(others, 3)}") if others and view.focused == "node" else None
+    return quiet(f"unavailable: {listing(others, 3)}") if others and view.focused == "node" else None
 
 
 def node_offer(view: FormView) -> FieldOffer | None:
-    """Suggests a node on which the ports are free."""
+    """Suggests another node if the ports to publish are already in use on the chosen one."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
-    free = next((one.text for one in node_list(view, "") if "taken" not in one.detail), "")
+    free = next((one.text for one in node_list(view, "") if "in use" not in one.detail), "")
     return FieldOffer(free, (free,)) if free else None
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Returns errors about the chosen node."""
+    """Validates the node field: returns an error if the node does not exist or cannot run the container."""
     text = view.text("node")
     if not text:
         return ()
@@ -113,14 +121,14 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
     if node is None:
         return (error(f"node {text} not found", "node", listing(eligible, 5)),)
     why = skip_reason(node, view.ctx.snapshot)
-    return (error(f"{text} cannot be asked: {why}.", "node", listing(eligible, 5)),) if why else ()
+    return (error(f"{text} is unavailable: {why}.", "node", listing(eligible, 5)),) if why else ()
 
 
 # Name, networks, ports and the rest
 
 
 def name_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ free on worker-3``."""
+    """Returns the hint beside the container name field, such as ``✓ free on worker-3``."""
     if not view.list("name"):
         return quiet("random if empty")
     node = _node(view)
@@ -141,12 +149,12 @@ def network_list(view: FormView, typed: str) -> Sequence[Candidate]:
         )
         for n in _usable(view)
     ]
-    options += [Candidate("host", "the node's own network"), Candidate("none", "no network at all")]
+    options += [Candidate("host", "the node's network stack"), Candidate("none", "no networking")]
     return tuple(one for one in options if typed.lower() in one.text.lower())
 
 
 def _networks(view: FormView) -> list[Network]:
-    """Returns the chosen networks, excluding the default ones."""
+    """Returns the networks chosen in the form that exist on the node and accept standalone containers."""
     request = view.request
     names = []
     if isinstance(request, ContainerCreate):
@@ -155,17 +163,17 @@ def _networks(view: FormView) -> list[Network]:
 
 
 def network_verdict(view: FormView) -> Line | None:
-    """Shows the free addresses of the network."""
+    """Returns the hint beside the network field: how many addresses are free in the chosen network."""
     networks = _networks(view)
     if not view.list("network"):
-        return quiet("the engine's default one")
+        return quiet("default network")
     if not view.is_valid("network") or len(networks) != 1:
         return None
     return good(describe_capacity(networks[0], view.snapshot) or networks[0].driver)
 
 
 def publish_verdict(view: FormView) -> Line | None:
-    """Shows the node on which the ports are published."""
+    """Returns the hint beside the published ports field, such as ``✓ on worker-3 only``."""
     if not view.is_valid("publish"):
         return None
     node = _node(view)
@@ -173,7 +181,7 @@ def publish_verdict(view: FormView) -> Line | None:
 
 
 def publish_offer(view: FormView) -> FieldOffer | None:
-    """Suggests the next free port for the first one in use."""
+    """Suggests a free port to replace the first port that is already in use."""
     texts, published = list(view.list("publish")), relations(view.snapshot).ports
     for port in _ports_taken(view, view.snapshot.node_id):
         free = next_free_port(port + 1, "tcp", published)
@@ -185,67 +193,67 @@ def publish_offer(view: FormView) -> FieldOffer | None:
 
 
 def volume_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests the node's volumes; a container path must follow."""
+    """Returns completions for the volume field: the node's volumes as ``NAME:``, to be followed by a path."""
     names = (v.name for v in view.snapshot.volumes.values() if v.node_id in ("", view.snapshot.node_id))
     return tuple(Candidate(f"{name}:", "volume", more=True) for name in sorted(names) if typed.lower() in name.lower())
 
 
 def restart_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests restart policies."""
+    """Returns completions for the restart policy field."""
     return tuple(Candidate(text, about) for text, about in _RESTART if typed in text)
 
 
 def restart_verdict(view: FormView) -> Line | None:
-    """Shows what the policy does."""
+    """Returns the hint beside the restart policy field, such as ``never restarted``."""
     about = dict(_RESTART).get(view.text("restart") or "no", "")
     return quiet(about.partition(",")[0]) if about else None
 
 
 def memory_verdict(view: FormView) -> Line | None:
-    """Shows the memory of the node."""
+    """Returns the hint beside the memory limit field: the chosen node's total memory."""
     node = _node(view)
     return quiet(f"of {size(node.memory)}") if node is not None and node.memory else None
 
 
 def command_verdict(view: FormView) -> Line | None:
-    """Shows what runs if the field is empty."""
-    return None if view.text("COMMAND") else quiet("the image's own")
+    """Returns the hint beside the command field: ``image default`` while it is empty."""
+    return None if view.text("COMMAND") else quiet("image default")
 
 
 # Side panel
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows where the container runs, what it can reach, and its addresses."""
+    """Renders the side panel: the container's node, what it can reach, and its addresses."""
     node = _node(view)
     where = node.name if node is not None else "this engine"
     rows: list[Line] = [heading("Where it runs", quiet(where), cells)]
     image = _image(view, view.snapshot.node_id)
     if image:
-        rows.append(pair("image", good("there") if image == "has the image" else quiet("is pulled first"), cells))
+        rows.append(pair("image", good("present") if image == "has the image" else quiet("will be pulled"), cells))
     rows += [(), *_peers(view, cells), (), *_addresses(view, cells)]
     if node is not None:
-        text = f"If {where} goes down, it is not started elsewhere. A service would be: n in the list of services."
-        rows += [(), heading("The swarm does not look after it", (), cells), *wrapped(text, cells)]
+        text = f"If {where} goes down, the container is not rescheduled. A service would be: press n in Services."
+        rows += [(), heading("Not managed by the swarm", (), cells), *wrapped(text, cells)]
     return rows
 
 
 def _peers(view: FormView, cells: int) -> Iterator[Line]:
-    yield heading("Will be able to talk to", (), cells)
+    yield heading("Can reach", (), cells)
     related = relations(view.snapshot)
     networks = _networks(view)
     for network in networks:
         others = [one.name for one in related.services_on(network)]
         others += [one.name for one in related.containers_in(network) if not one.service_id]
-        yield from wrapped(f"{listing(others, 6) if others else 'nobody yet'} on {network.name}", cells, "")
+        yield from wrapped(f"{listing(others, 6) if others else 'nothing yet'} on {network.name}", cells, "")
     if not networks:
         isolated = "none" in view.list("network")
-        text = "nobody" if isolated else "what its node reaches; containers by address only, not by name"
+        text = "nothing" if isolated else "whatever its node can reach; containers by IP only, not by name"
         yield from wrapped(text, cells)
 
 
 def _addresses(view: FormView, cells: int) -> Iterator[Line]:
-    yield heading("Will be reached at", (), cells)
+    yield heading("Reachable at", (), cells)
     node, request = _node(view), view.request
     address = node.address if node is not None and node.address not in ("", "0.0.0.0") else ""
     address = address or (node.name if node is not None else "localhost")
@@ -254,6 +262,6 @@ def _addresses(view: FormView, cells: int) -> Iterator[Line]:
         yield ((f"{address}:{port}" if protocol == "tcp" else f"{address}:{port}/{protocol}", ""),)
     if ports:
         name = view.snapshot.node_name(view.snapshot.node_id) if node is not None else "this machine"
-        yield caution(f"by all who reach {name}")
+        yield caution(f"by anyone who can reach {name}")
     else:
-        yield from wrapped("its own addresses on its networks: it publishes no port", cells)
+        yield from wrapped("its IPs on its networks only: no published ports", cells)

@@ -13,12 +13,12 @@ from tui.forms.container import facts
 from tui.forms.service.facts import env_verdict, image_offer, image_verdict
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, TargetEngine
 
-NODE = Flag("node", types.STRING, "Node whose engine runs it", Section.BASIC, source=Source.NODE)
+NODE = Flag("node", types.STRING, "Node to run it on", Section.BASIC, source=Source.NODE)
 FIELDS = MappingProxyType(
     {
         "IMAGE": FieldSpec(
             "Image",
-            "NAME:TAG. The node pulls it first where it does not have it.",
+            "NAME:TAG. The node pulls it first if it is missing.",
             verdict=image_verdict,
             offer=image_offer,
             placeholder="image-not-typed-yet",
@@ -35,7 +35,7 @@ FIELDS = MappingProxyType(
         "name": FieldSpec(verdict=facts.name_verdict),
         "network": FieldSpec(
             "Networks",
-            "A swarm network must be attachable. Names are found on networks that you made, not on the default one.",
+            "A swarm network must be attachable. DNS names resolve on user-defined networks, not on the default one.",
             verdict=facts.network_verdict,
             suggest=facts.network_list,
         ),
@@ -48,20 +48,20 @@ FIELDS = MappingProxyType(
         "publish-all": FieldSpec("Publish all"),
         "env": FieldSpec("Environment", verdict=env_verdict),
         "volume": FieldSpec(
-            "Volumes", "NAME:/PATH is a volume, /FOLDER:/PATH a folder of the node.", suggest=facts.volume_list
+            "Volumes", "NAME:/PATH is a volume, /DIR:/PATH a bind mount from the node.", suggest=facts.volume_list
         ),
         "mount": FieldSpec("Mounts"),
         "restart": FieldSpec("Restart", verdict=facts.restart_verdict, suggest=facts.restart_list),
         "memory": FieldSpec("Memory limit", verdict=facts.memory_verdict),
         "cpus": FieldSpec("CPU limit"),
         "pids-limit": FieldSpec("PIDs limit"),
-        "rm": FieldSpec("Remove when it ends"),
+        "rm": FieldSpec("Remove on exit"),
         "label": FieldSpec("Labels"),
         "cap-add": FieldSpec("Capabilities added"),
         "cap-drop": FieldSpec("Capabilities dropped"),
         "add-host": FieldSpec("Extra hosts"),
         "no-healthcheck": FieldSpec("Disabled"),
-        "interactive": FieldSpec("Keep input open"),
+        "interactive": FieldSpec("Keep stdin open"),
         "tty": FieldSpec("Terminal"),
         "device": FieldSpec("Devices"),
         "use-api-socket": FieldSpec("API socket"),

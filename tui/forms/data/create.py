@@ -27,22 +27,22 @@ from tui.text.span import BLANK, Line, line
 _ABOUT = {
     "config": (
         "Services get it as a file, by default /NAME.",
-        "Whoever may look at this swarm can read it. For passwords and keys there are secrets.",
+        "Anyone with access to this swarm can read it. Use secrets for passwords and keys.",
     ),
     "secret": (
         "Services get it as a file in memory, by default /run/secrets/NAME.",
-        "Nobody can read it back, and dnet-tui keeps it in no draft, journal or log.",
+        "It cannot be read back, and dnet-tui never stores it in a draft, journal or log.",
     ),
 }
 
 
 def noun_of(view: FormView) -> str:
-    """Returns ``config`` or ``secret``."""
+    """Returns which kind of object the form creates: ``config`` or ``secret``."""
     return view.spec.verb.words[0]
 
 
 def _to_flags(values: Values) -> Values:
-    """Uses standard input as the content if neither a file nor a driver is given."""
+    """Sets the ``FILE`` argument to ``-`` (standard input) if the form names neither a file nor a driver."""
     return values if values.get("FILE") or values.get("driver") else {**values, "FILE": ("-",)}
 
 
@@ -61,25 +61,28 @@ def _locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Reports content that is missing, given twice, or a secret omitted from a draft."""
+    """Validates the content of a new config or secret.
+
+    It must be given exactly once, as text or as a file. A secret restored from a draft must be typed again.
+    """
     text, file = view.text("text"), view.text("FILE")
     if text and file:
-        return (error("The content is given twice.", "text", "empty this field, or that of the file"),)
+        return (error("The content is given twice.", "text", "clear this field or the file field"),)
     if text == HIDDEN and noun_of(view) == "secret":
-        return (error("No draft keeps the value of a secret: type it again.", "text"),)
+        return (error("Drafts do not store secret values: type it again.", "text"),)
     if view.list(view.spec.essentials[0]) and not text and not file and not view.text("driver"):
-        return (error("There is no content yet.", "text", "type it, or name a file"),)
+        return (error("There is no content yet.", "text", "type it, or enter a file"),)
     return ()
 
 
 def _check_file(request: DataCreate, environment: CommandEnvironment) -> None:
-    """Reads the file to check that it exists and is small enough."""
+    """Reads the content of a new config or secret, which raises if the file is missing or too large."""
     if request.content or request.file not in ("", "-"):
         content_of(request, environment)
 
 
 def _text_flag(noun: str) -> Flag:
-    about = f"Content of the {noun}, in place of a file"
+    about = f"Content of the {noun}, instead of a file"
     return Flag("text", types.STRING, about, Section.BASIC, secret=noun == "secret")
 
 
@@ -118,7 +121,7 @@ def _spec(request: type[DataCreate]) -> FormSpec:
         fields=MappingProxyType(
             {
                 name: FieldSpec("Name", verdict=_name_verdict, placeholder=f"{noun}-not-typed-yet"),
-                "FILE": FieldSpec("Or a file", "Path of the content on this machine.", required=False),
+                "FILE": FieldSpec("Or a file", "Path of a local file with the content.", required=False),
                 "text": FieldSpec("Text" if noun == "config" else "Value", verdict=_text_verdict, lines=True),
                 "label": FieldSpec("Labels"),
             }
@@ -131,7 +134,10 @@ def _spec(request: type[DataCreate]) -> FormSpec:
 
 
 def values_of_stored(inspected: Json) -> tuple[str, dict[str, tuple[str, ...]]]:
-    """Returns (name, field values) from the inspect response of a config or secret. A secret has no content."""
+    """Returns (name, form field values) from the inspect response of a config or secret.
+
+    The values of a secret include no content, since the API never returns it.
+    """
     labels = nested(inspected, "Spec", "Labels") or {}
     values = {
         "text": (config_content(inspected).decode("utf-8", "surrogateescape"),),

@@ -14,7 +14,7 @@ from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Section
 from backends.change.data.verbs import ConfigRemove, SecretRemove
 from backends.change.data.versions import next_name, references, rotation_update
-from backends.change.request import Request, Several
+from backends.change.request import Request, RequestSequence
 from backends.change.run.outcome import Outcome
 from backends.change.spec import nested
 from backends.change.steps import query, segment
@@ -32,17 +32,17 @@ from tui.text.span import BLANK, Line, line
 
 #: Maximum number of changed lines shown.
 _MAX_DIFF_LINES = 8
-_SERVICES = Flag("service", types.STRING, "Services that move over to it", Section.BASIC, repeatable=True)
+_SERVICES = Flag("service", types.STRING, "Services to update to the new version", Section.BASIC, repeatable=True)
 
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """The current config or secret, and the services that use it."""
+    """The existing config or secret that is being replaced, and the services that use it."""
 
     name: str
     stack: str
     by_service: Mapping[str, list[dict[str, Any]]]
-    """References to it by service."""
+    """Each service's references to the config or secret."""
 
 
 def _stored(view: FormView) -> Stored:
@@ -66,27 +66,27 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     values[noun.upper()] = (next_name(name, {thing.name for thing in existing.values()}),)
     values["service"] = tuple(by_service)
     stack = str(nested(inspected, "Spec", "Labels", "com.docker.stack.namespace") or "")
-    note = f"{name} stays as it is: a {noun} cannot be changed."
+    note = f"{name} is not modified: a {noun} is immutable."
     if noun == "secret":
         note += " Its content cannot be read back, so type the new one in full."
     return Gathered(original=Original(name, values, Stored(name, stack, by_service), note=note))
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the request that creates the new version and then updates each service."""
+    """Builds the request that creates the replacement config or secret and switches the chosen services to it."""
     if view.original is None:
-        return (FlagError("It is still being read."),)
+        return (FlagError("Still loading."),)
     stored, noun, before = _stored(view), noun_of(view), view.original.values
     chosen = view.list("service")
     unrelated = next((name for name in chosen if name not in stored.by_service), "")
     if unrelated:
-        return (FlagError(f"{unrelated} does not use {stored.name}.", "service", instead="leave it out"),)
+        return (FlagError(f"{unrelated} does not use {stored.name}.", "service", instead="remove it"),)
     same = all(view.values.get(name, ()) == before.get(name, ()) for name in ("text", "label", "template-driver"))
     if noun == "config" and same and not view.list("FILE") and view.values != before:
-        return (FlagError("Nothing has changed in it.", "text"),)
+        return (FlagError("Nothing has changed.", "text"),)
     new = view.text(noun.upper())
     updates = [rotation_update(name, stored.by_service[name], noun, stored.name, new) for name in chosen]
-    return Several(parts=(request, *updates)) if updates else request
+    return RequestSequence(parts=(request, *updates)) if updates else request
 
 
 def _tasks(view: FormView, name: str) -> int:
@@ -99,7 +99,7 @@ def _impact(view: FormView) -> Line | None:
     if not count or view.request is None:
         return None
     text = f"{sym('look')} {plural(count, 'task')} restart{'s' if count == 1 else ''}"
-    return line((text, "warn"), (", one service after the other" if len(view.list("service")) > 1 else "", "muted"))
+    return line((text, "warn"), (", one service at a time" if len(view.list("service")) > 1 else "", "muted"))
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
@@ -107,30 +107,30 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
         return ()
     stored, noun, chosen = _stored(view), noun_of(view), view.list("service")
     new = view.text(noun.upper()) or "it"
-    rows: list[Line] = [heading("Moves over", quiet(plural(len(chosen), "service")), cells)]
+    rows: list[Line] = [heading("Services to update", quiet(plural(len(chosen), "service")), cells)]
     for name in chosen:
         places = ", ".join(str(nested(one, "File", "Name")) for one in stored.by_service.get(name, ()))
         rows.append(heading(name, quiet(plural(_tasks(view, name), "task")), cells))
         rows += wrapped(f"{places}, as before", cells, indent=2)
     if not chosen:
-        rows += wrapped(f"No service {'moves' if stored.by_service else 'uses it'}.", cells)
-    steps = [f"create {new}", *(f"update {name}" for name in chosen), f"ask if {stored.name} may go"]
-    rows += [BLANK, heading("How it goes", quiet("stops at the first that fails"), cells)]
+        rows += wrapped(f"No service {'is updated' if stored.by_service else 'uses it'}.", cells)
+    steps = [f"create {new}", *(f"update {name}" for name in chosen), f"offer to remove {stored.name}"]
+    rows += [BLANK, heading("Steps", quiet("stops at the first failure"), cells)]
     rows += [cut_line(line((f"{number}  ", "muted"), text), cells) for number, text in enumerate(steps, 1)]
     if noun == "config":
         rows += [BLANK, *_difference(view, cells)]
     if chosen:
         key = view.ctx.hint("^l")
-        back = f"{key} in Services rolls each back to {stored.name}, as long as that is there."
+        back = f"{key} in Services rolls each back to {stored.name}, as long as it exists."
         rows += [BLANK, heading("Undo", (), cells), *wrapped(back, cells)]
     if stored.stack:
-        back = f"The compose file of stack {stored.stack} still names {stored.name}: its next deploy moves all back."
-        rows += [BLANK, caution("Know first"), *wrapped(back, cells)]
+        back = f"The compose file of stack {stored.stack} still references {stored.name}: the next deploy reverts this."
+        rows += [BLANK, caution("Before you continue"), *wrapped(back, cells)]
     return rows
 
 
 def _difference(view: FormView, cells: int) -> list[Line]:
-    """Lists the lines that differ."""
+    """Renders a line diff between the stored content and the edited content."""
     assert view.original is not None
     old, new = (values.get("text", ("",))[0].splitlines() for values in (view.original.values, view.values))
     # Strip the common prefix and suffix first: diffing a whole long text on every keystroke is too slow.
@@ -138,8 +138,8 @@ def _difference(view: FormView, cells: int) -> list[Line]:
     tail = _common_prefix(old[head:][::-1], new[head:][::-1])
     old, new = old[head : len(old) - tail], new[head : len(new) - tail]
     rows: list[Line] = []
-    for what, i, to_i, j, to_j in SequenceMatcher(None, old, new).get_opcodes():
-        if what != "equal":
+    for opcode, i, to_i, j, to_j in SequenceMatcher(None, old, new).get_opcodes():
+        if opcode != "equal":
             rows += [line((f"{head + at:>4} − {text}", "muted")) for at, text in enumerate(old[i:to_i], i + 1)]
             rows += [line((f"{head + at:>4} + {text}", "bold")) for at, text in enumerate(new[j:to_j], j + 1)]
     count = plural(len(rows), "line") if rows else "nothing yet"
@@ -148,13 +148,13 @@ def _difference(view: FormView, cells: int) -> list[Line]:
 
 
 def _common_prefix(old: Sequence[str], new: Sequence[str]) -> int:
-    """Counts the leading lines that are equal."""
+    """Returns the number of leading lines that ``old`` and ``new`` have in common."""
     pairs = enumerate(zip(old, new, strict=False))
     return next((at for at, (one, other) in pairs if one != other), min(len(old), len(new)))
 
 
 def _remove_old(view: FormView) -> Request | None:
-    """Returns the request that removes the old version, if no service still uses it."""
+    """Returns the request that removes the replaced config or secret; ``None`` if a service would still use it."""
     stored = _stored(view)
     remove = ConfigRemove if noun_of(view) == "config" else SecretRemove
     return remove(names=(stored.name,)) if set(stored.by_service) <= set(view.list("service")) else None
@@ -166,7 +166,7 @@ def _done(view: FormView, outcome: Outcome) -> Location:
 
 def _next(spec: FormSpec) -> FormSpec:
     name, *_ = spec.essentials
-    services = FieldSpec("Moves over", "Leave one out, and it stays on the old version.")
+    services = FieldSpec("Update services", "A service that is not listed keeps the old version.")
     return replace(
         spec,
         id=spec.id.replace("create", "next"),

@@ -1,4 +1,4 @@
-"""``docker network connect`` as a form: a dialog over the list, or a page for a pasted command."""
+"""The form for ``docker network connect``. It opens as a dialog, or as a full page for a pasted command."""
 
 from __future__ import annotations
 
@@ -29,17 +29,15 @@ from tui.text.span import Line
 
 
 def network_of(view: FormView) -> Network | None:
-    """Finds the network of the form."""
     return find_network(view.snapshot, view.text("NETWORK")) if view.text("NETWORK") else None
 
 
 def container_of(view: FormView) -> Container | None:
-    """Finds the container of the form."""
     return find_container(view.snapshot, view.text("CONTAINER")) if view.text("CONTAINER") else None
 
 
 def joinable(container: Container | None, snapshot: Snapshot) -> tuple[list[Network], dict[str, int]]:
-    """Returns (networks that a container can be connected to, count of the others by reason)."""
+    """Returns the networks that a container can be connected to, and how many others are ruled out per reason."""
     eligible: list[Network] = []
     others: dict[str, int] = {}
     node = container.node_id if container is not None else snapshot.node_id
@@ -98,7 +96,7 @@ def container_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def container_text(container: Container, snapshot: Snapshot) -> str:
-    """Returns the container's name if it is unique on all nodes, else the start of its ID."""
+    """Returns the container's name if it is unique across nodes, otherwise its short ID."""
     alike = sum(1 for c in snapshot.containers.values() if c.name == container.name)
     return container.name if alike < 2 else container.id[:12]
 
@@ -111,28 +109,28 @@ def _about(container: Container, snapshot: Snapshot) -> str:
 
 
 def network_verdict(view: FormView) -> Line | None:
-    """Shows the free addresses of the network."""
+    """Returns the hint beside the network field: how many addresses are free in the chosen network."""
     network = network_of(view)
     if network is None or not view.is_valid("NETWORK"):
         return None
-    kind = "attachable" if network.is_swarm else "of this node"
+    kind = "attachable" if network.is_swarm else "local"
     left = describe_capacity(network, view.snapshot)
     return good(left or kind)
 
 
 def network_below(view: FormView) -> Line | None:
-    """Shows the number of unsuitable networks, with reasons."""
+    """Returns the hint below the network field: how many networks are not offered as choices, and why."""
     if view.focused != "NETWORK":
         return None
     networks, others = joinable(container_of(view), view.snapshot)
     if not others:
         return quiet(f"{plural(len(networks), 'network')} to choose from")
     reasons = ", ".join(f"{count} {why}" for why, count in sorted(others.items()))
-    return quiet(f"not offered: {reasons}")
+    return quiet(f"not listed: {reasons}")
 
 
 def alias_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ free`` for a unique alias."""
+    """Returns the hint beside the alias field: ``✓ free`` if the network alias is not in use."""
     if not view.list("alias"):
         return quiet("extra DNS name")
     return good("free") if not view.errors("alias") else None
@@ -158,7 +156,7 @@ def _address_list(version: int) -> Callable[[FormView, str], Sequence[Candidate]
         if network is None:
             return ()
         return tuple(
-            Candidate(c.address, c.description if c.free else f"taken: {c.description}")
+            Candidate(c.address, c.description if c.free else f"in use: {c.description}")
             for c in choices(network, view.snapshot, typed, version)
         )
 
@@ -177,13 +175,13 @@ def _address_offer(flag: str, version: int) -> Callable[[FormView], FieldOffer |
 
 
 def priority_verdict(view: FormView) -> Line | None:
-    """Shows the container's default gateway afterwards."""
+    """Returns the hint beside the gateway priority field: which network will provide the default gateway."""
     network, container = network_of(view), container_of(view)
     if network is None or container is None:
-        return quiet("highest: gateway")
+        return quiet("highest wins")
     name, stays = gateway_network(container, network, _priority(view), view.snapshot)
     if not name:
-        return quiet("highest: gateway")
+        return quiet("highest wins")
     return quiet(f"gateway {'stays' if stays else 'becomes'} {name}")
 
 
@@ -196,7 +194,7 @@ def _priority(view: FormView) -> int:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows the container's networks afterwards."""
+    """Renders the side panel: the container's networks after connecting."""
     network, container = network_of(view), container_of(view)
     if network is None or container is None:
         return wrapped("Choose a network and a container to see the result.", cells)
@@ -214,7 +212,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def seen_from_node(view: FormView) -> Snapshot:
-    """Returns the surveyed networks as seen by the engine of the container's node."""
+    """Returns the cluster state with only the networks that the engine on the chosen container's node can see."""
     extra = view.gathered.extra
     snapshot = extra.snapshot if isinstance(extra, Survey) else view.ctx.snapshot
     container = find_container(snapshot, view.text("CONTAINER")) if view.text("CONTAINER") else None
@@ -222,13 +220,13 @@ def seen_from_node(view: FormView) -> Snapshot:
 
 
 def node_of(view: FormView) -> str:
-    """Returns the container's node, whose engine receives the request."""
+    """Returns the ID of the chosen container's node, to whose engine the connect request must be sent."""
     container = container_of(view)
     return container.node_id if container is not None else ""
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Surveys the networks on all connected nodes."""
+    """Fetches the networks from all connected nodes."""
     return Gathered(extra=await survey(cluster))
 
 
@@ -249,7 +247,7 @@ SPEC = FormSpec(
             "NETWORK": FieldSpec(verdict=network_verdict, below=network_below, suggest=network_list),
             "CONTAINER": FieldSpec(suggest=container_list),
             "alias": FieldSpec(
-                about="A DNS name of the container on this network, besides its name and the start of its ID.",
+                about="A DNS name of the container on this network, besides its name and its short ID.",
                 verdict=alias_verdict,
             ),
             "ip": FieldSpec(
@@ -264,10 +262,10 @@ SPEC = FormSpec(
                 offer=_address_offer("ip6", 6),
                 suggest=_address_list(6),
             ),
-            "link-local-ip": FieldSpec("Link-local", "Further addresses of the interface, 169.254.0.0/16."),
+            "link-local-ip": FieldSpec("Link-local", "Additional addresses of the interface, 169.254.0.0/16."),
             "gw-priority": FieldSpec(
                 "Gateway priority",
-                "The network with the highest priority has the default gateway; of equal ones the first by name.",
+                "The network with the highest priority provides the default gateway; ties go to the first by name.",
                 verdict=priority_verdict,
             ),
             "link": FieldSpec("Links"),
@@ -285,7 +283,10 @@ SPEC = FormSpec(
 
 
 def spec_for(kind: Kind, why_fixed: str) -> FormSpec:
-    """Builds the form for one container or network, whose field is read-only."""
+    """Returns a variant of the connect form with a read-only container or network field, depending on ``kind``.
+
+    ``why_fixed`` is the explanation shown at that field.
+    """
     names = ("CONTAINER", "NETWORK") if kind is Kind.CONTAINER else ("NETWORK", "CONTAINER")
     return replace(
         SPEC,

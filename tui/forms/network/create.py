@@ -20,9 +20,9 @@ from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Gathered,
 #: Extra fields that are written as ``--opt KEY=VALUE``.
 KEYS = MappingProxyType({"encrypted": ENCRYPTED, "mtu": MTU, "parent": PARENT})
 EXTRA = (
-    Flag("node", types.STRING, "Node whose engine creates it; overlays exist on all nodes", Section.BASIC),
+    Flag("node", types.STRING, "Node to create it on; overlays exist on all nodes", Section.BASIC),
     Flag("encrypted", types.BOOL, "Encrypt traffic between nodes (--opt encrypted), overlays only", Section.OPTIONS),
-    Flag("mtu", types.STRING, f"Largest packet in bytes (--opt {MTU})", Section.OPTIONS),
+    Flag("mtu", types.STRING, f"Maximum packet size in bytes (--opt {MTU})", Section.OPTIONS),
     Flag("parent", types.STRING, "Parent interface on the node (--opt parent), macvlan and ipvlan", Section.OPTIONS),
 )
 FIELDS = MappingProxyType(
@@ -45,7 +45,7 @@ FIELDS = MappingProxyType(
             about="Standalone containers can connect to it too, not only services.", below=facts.attachable_below
         ),
         "encrypted": FieldSpec(
-            about="Uses IPsec, which costs speed. Needs IP protocol 50 (ESP) between the nodes.",
+            about="Uses IPsec, which reduces throughput. Needs IP protocol 50 (ESP) between the nodes.",
             verdict=facts.encrypted_verdict,
         ),
         "mtu": FieldSpec(
@@ -57,25 +57,26 @@ FIELDS = MappingProxyType(
         "parent": FieldSpec(verdict=facts.parent_verdict, suggest=facts.parent_list),
         "node": FieldSpec("On node", verdict=facts.node_verdict, choices=facts.nodes),
         "aux-address": FieldSpec(
-            "Reserved addresses", "Addresses that no container gets: router=192.168.1.1 for a macvlan on a LAN."
+            "Reserved addresses", "Addresses never assigned to containers: router=192.168.1.1 for a macvlan on a LAN."
         ),
         "opt": FieldSpec("Other options", suggest=facts.option_list),
         "label": FieldSpec("Labels"),
         "ipam-opt": FieldSpec("IPAM options"),
-        "config-only": FieldSpec(about="Only a configuration on one node, from which swarm networks are created."),
+        "config-only": FieldSpec(about="Holds only node-local settings, from which swarm networks are created."),
         "config-from": FieldSpec(
-            about="Each node creates the swarm network from its own configuration.", suggest=facts.config_list
+            about="Each node creates the swarm network from its config-only network.", suggest=facts.config_list
         ),
         "ingress": FieldSpec("Routing mesh", "Carries published ports to every node; a swarm has one."),
-        "scope": FieldSpec(
-            about="swarm makes a macvlan or ipvlan available to services; it needs a configuration on each node."
-        ),
+        "scope": FieldSpec(about="swarm lets services use a macvlan or ipvlan; each node needs a config-only network."),
     }
 )
 
 
 def to_flags(values: Values) -> Values:
-    """Writes the extra fields into ``opt``; entries typed in ``opt`` take precedence."""
+    """Converts the form's ``mtu``, ``parent`` and ``encrypted`` fields to ``--opt`` values.
+
+    An option that the user typed into the ``opt`` field takes precedence.
+    """
     extra = [f"{KEYS[name]}={values[name][0]}" for name in ("mtu", "parent") if values.get(name)]
     if values.get("encrypted") == ("true",):
         extra.insert(0, ENCRYPTED)
@@ -86,7 +87,7 @@ def to_flags(values: Values) -> Values:
 
 
 def from_flags(values: Values) -> Values:
-    """Reads the extra fields out of ``opt``."""
+    """Moves the MTU, parent and encryption options from the ``--opt`` values to their own form fields."""
     result = dict(values)
     rest = []
     for text in values.get("opt", ()):
@@ -103,7 +104,7 @@ def from_flags(values: Values) -> Values:
 
 
 def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
-    """Moves an error of ``opt`` to the extra field that it came from."""
+    """Assigns an error about an ``--opt`` value to the form field that supplied the value, such as ``mtu``."""
     if finding.flag != "opt":
         return finding
     name = next((field for field, key in KEYS.items() if key == finding.key), "")
@@ -112,7 +113,7 @@ def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads the routes and interfaces of all reachable nodes."""
+    """Fetches the routes and interfaces of all reachable nodes."""
     routes = await cluster.routes.fetch()
     machine = routes.machine(cluster.snapshot.node_id)
     addresses = (
@@ -143,6 +144,7 @@ SPEC = FormSpec(
     ),
     fields=FIELDS,
     sections=MappingProxyType({Section.BASIC: "Access, config", Section.OPTIONS: "Driver options"}),
+    defaults=lambda snapshot: {"driver": ("overlay",)} if snapshot.is_manager else {},
     extra=ExtraFields(EXTRA, to_flags, from_flags, locate),
     engine=TargetEngine(facts.node_id),
     side=facts.side,

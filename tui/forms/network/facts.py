@@ -31,23 +31,26 @@ VXLAN_BYTES, ESP_BYTES = 50, 30
 
 
 def driver(view: FormView) -> str:
-    """Returns the chosen driver, by default that of the CLI; a new ingress network is an overlay."""
+    """Returns the chosen driver, or the CLI's default. A new ingress network is always an overlay."""
     return view.text("driver") or ("overlay" if "driver" in view.spec.hidden else "bridge")
 
 
 def is_overlay(view: FormView) -> bool:
-    """Returns whether it is an overlay, whose subnets come from the swarm's address pools."""
+    """Returns whether the network is an overlay, which gets its subnets from the swarm's address pools."""
     return driver(view) == "overlay"
 
 
 def known_routes(view: FormView) -> KnownRoutes:
-    """Returns the gathered routes and interfaces, and the nodes that were not checked."""
+    """Returns the nodes' IP routes and interfaces, as fetched when the form opened.
+
+    The result also lists the nodes that were not checked.
+    """
     extra = view.gathered.extra
     return extra if isinstance(extra, KnownRoutes) else KnownRoutes()
 
 
 def used(view: FormView) -> tuple[UsedSubnet, ...]:
-    """Returns all known subnets in use."""
+    """Returns all subnets known to be in use, by Docker networks or by the nodes' IP routes."""
     taken: tuple[UsedSubnet, ...] = view.once(
         "used", lambda: subnets.used_subnets(view.snapshot, view.completion.routes)
     )
@@ -55,12 +58,12 @@ def used(view: FormView) -> tuple[UsedSubnet, ...]:
 
 
 def free_subnets(view: FormView, near: subnets.Subnet | None = None) -> tuple[str, ...]:
-    """Finds the next free subnets."""
+    """Returns unused subnets to suggest for the new network, close to ``near`` if that is given."""
     return suggest_subnets(near, view.snapshot, used(view), is_overlay(view))
 
 
 def node_id(view: FormView) -> str:
-    """Finds the node that creates the network; empty for overlays and for the connected node."""
+    """Returns the ID of the node chosen for a local network; empty for an overlay or if no node is chosen."""
     name = view.text("node")
     if not name or driver(view) == "overlay":
         return ""
@@ -69,7 +72,7 @@ def node_id(view: FormView) -> str:
 
 
 def nodes(view: FormView) -> Sequence[Candidate]:
-    """Lists this node, then all others with a connected engine."""
+    """Returns the choices for the node field: this node, then all others whose engine is connected."""
     snapshot = view.ctx.snapshot
     own = snapshot.nodes.get(snapshot.node_id)
     live = [i for i, link in snapshot.links.items() if link.state is LinkState.LIVE and i in snapshot.nodes]
@@ -78,17 +81,17 @@ def nodes(view: FormView) -> Sequence[Candidate]:
 
 
 def node_verdict(view: FormView) -> Line | None:
-    """Shows the number of nodes to choose from."""
+    """Returns the hint beside the node field, such as ``all nodes`` for an overlay or the number of choices."""
     if driver(view) == "overlay":
         return quiet("all nodes")
     count = len(nodes(view))
     if view.focused == "node" and count > 1:
-        return quiet(f"← → of {count}")
+        return quiet(f"← → {count} choices")
     return None if node_id(view) else quiet("this node")
 
 
 def plugins(view: FormView) -> dict[str, int]:
-    """Lists plugin drivers with the number of nodes that have each."""
+    """Returns the network driver plugins by name, each with the number of nodes that have it installed."""
     counts: dict[str, int] = {}
     nodes = view.snapshot.nodes.values()
     for node in nodes:
@@ -103,37 +106,37 @@ def plugins(view: FormView) -> dict[str, int]:
 
 
 def drivers(view: FormView) -> Sequence[Candidate]:
-    """Lists built-in drivers, then plugins."""
+    """Returns the choices for the driver field: the built-in network drivers, then the plugins."""
     swarm = view.snapshot.is_manager
     built_in = [name for name in BUILT_IN if name != "overlay" or swarm]
     return tuple(Candidate(name, purpose(name)) for name in (*built_in, *sorted(plugins(view))))
 
 
 def driver_verdict(view: FormView) -> Line | None:
-    """Shows the keys that change the driver."""
+    """Returns the hint beside the focused driver field: the arrow keys select another driver."""
     if view.focused == "driver":
         return line(("← → ", ""), ("other drivers", "muted"))
     return None
 
 
 def driver_below(view: FormView) -> Line | None:
-    """Shows the purpose of the driver."""
+    """Returns the hint below the driver field: what the chosen network driver is for."""
     name = driver(view)
     count = plugins(view).get(name)
     if count is not None:
         nodes = len(view.snapshot.nodes)
         where = f" on {count} of {nodes} nodes" if nodes > 1 else ""
-        return ((f"a plugin{where}; see its own manual", "muted"),)
+        return ((f"a plugin{where}; see its documentation", "muted"),)
     return ((purpose(name), "muted"),)
 
 
 def name_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ free``."""
+    """Returns the hint beside the name field: ``✓ free`` if the network name is available."""
     return good("free") if view.is_valid("NETWORK") else None
 
 
 def size_of(text: str) -> str:
-    """Counts the addresses for containers: ``253 addresses``."""
+    """Formats the number of addresses that a subnet has for containers: ``253 addresses``."""
     subnet = subnets.read(text)
     if subnet is None:
         return ""
@@ -143,7 +146,7 @@ def size_of(text: str) -> str:
 
 
 def subnet_verdict(view: FormView) -> Line | None:
-    """Shows the number of addresses, or the default subnet."""
+    """Returns the hint beside the subnet field: the subnet's size, or the default subnet while it is empty."""
     texts = view.list("subnet")
     if not texts:
         if driver(view) not in ("bridge", "overlay") or view.text("config-from"):
@@ -178,14 +181,14 @@ def _overlapped(view: FormView, subnet: subnets.Subnet) -> bool:
 
 
 def gateway_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ in the subnet``, or the default gateway."""
+    """Returns the hint beside the gateway field: ``✓ in the subnet``, or ``first address`` while it is empty."""
     if view.list("gateway"):
         return good("in the subnet") if view.is_valid("gateway") else None
     return quiet("first address")
 
 
 def gateway_offer(view: FormView) -> FieldOffer | None:
-    """Offers the first address of the subnet."""
+    """Suggests the subnet's first address as a replacement for an invalid gateway."""
     parsed = [s for s in map(subnets.read, view.list("subnet")) if s is not None and s.num_addresses > 1]
     if not parsed or not any(f.severity is Severity.ERROR for f in view.errors("gateway")):
         return None
@@ -194,7 +197,7 @@ def gateway_offer(view: FormView) -> FieldOffer | None:
 
 
 def range_verdict(view: FormView) -> Line | None:
-    """Shows the number of addresses in the range."""
+    """Returns the hint beside the IP range field: the number of addresses in the range."""
     texts = view.list("ip-range")
     if not texts:
         return quiet("whole subnet")
@@ -205,14 +208,17 @@ def range_verdict(view: FormView) -> Line | None:
 
 
 def attachable_below(view: FormView) -> Line | None:
-    """Shows the containers that can connect."""
+    """Returns the hint below the focused "attachable" field: which containers could connect to the network."""
     if view.focused != "attachable":
         return None
     return quiet("standalone containers can connect" if is_overlay(view) else "any container of the node can connect")
 
 
 def _underlay_mtu(view: FormView) -> tuple[int, str, str]:
-    """Returns (the smallest MTU between nodes, its interface, its node); 0 where none is known."""
+    """Returns (MTU, interface, node) for the smallest MTU of the interfaces that connect the swarm's nodes.
+
+    The MTU is 0 if unknown.
+    """
     links: list[tuple[int, str, str]] = []
     addresses = {n.id: n.address for n in view.snapshot.nodes.values()}
     for machine in known_routes(view).machines:
@@ -225,14 +231,14 @@ def _underlay_mtu(view: FormView) -> tuple[int, str, str]:
 
 
 def _overhead(view: FormView) -> int:
-    """Returns the driver's per-packet overhead in bytes."""
+    """Returns the bytes that VXLAN and encryption add to each packet; 0 unless the network is an overlay."""
     if not is_overlay(view):
         return 0
     return VXLAN_BYTES + (ESP_BYTES if view.text("encrypted") == "true" else 0)
 
 
 def mtu_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ fits eth0, 1500``, or the default MTU."""
+    """Returns the hint beside the MTU field: ``✓ fits eth0, 1500``, or the default MTU while it is empty."""
     mtu, name, _ = _underlay_mtu(view)
     text = view.text("mtu")
     if not text:
@@ -243,7 +249,7 @@ def mtu_verdict(view: FormView) -> Line | None:
 
 
 def mtu_offer(view: FormView) -> FieldOffer | None:
-    """Offers the largest MTU that fits."""
+    """Suggests the largest MTU that the nodes' interfaces can carry, if the entered MTU has a problem."""
     mtu, _, _ = _underlay_mtu(view)
     if not mtu or not view.errors("mtu"):
         return None
@@ -251,12 +257,12 @@ def mtu_offer(view: FormView) -> FieldOffer | None:
 
 
 def encrypted_verdict(view: FormView) -> Line | None:
-    """Shows the protocol that must be open."""
+    """Returns the hint beside the "encrypted" field: firewalls must allow ESP (IP protocol 50)."""
     return quiet("needs ESP, protocol 50") if is_overlay(view) else quiet("overlays only")
 
 
 def parent_verdict(view: FormView) -> Line | None:
-    """Shows the nodes that have the interface."""
+    """Returns the hint beside the parent interface field (macvlan, ipvlan): the nodes that have that interface."""
     if driver(view) not in ("macvlan", "ipvlan"):
         return quiet("macvlan, ipvlan only")
     name = view.text("parent")
@@ -267,7 +273,7 @@ def parent_verdict(view: FormView) -> Line | None:
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
-    """Warnings from routes, interfaces and other nodes."""
+    """Returns warnings about the new network, such as an MTU that is too large or a missing parent interface."""
     return tuple(_checks(view))
 
 
@@ -275,7 +281,9 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
     routes = known_routes(view)
     if view.list("subnet") and routes.missing and not routes.machines:
         first, why = routes.missing[0]
-        yield warning(f"It is not checked against any node's routes. {first}: {why}.", "subnet")
+        yield warning(f"Not checked against any node's routes. {first}: {why}.", "subnet")
+    elif view.list("subnet") and routes.missing:
+        yield note(f"Not checked against the routes of {listing([name for name, _ in routes.missing])}.", "subnet")
     mtu, name, node = _underlay_mtu(view)
     mtu_text = view.text("mtu")
     if mtu_text.isdecimal() and mtu and 68 <= int(mtu_text[:6]) <= 65535 and int(mtu_text) + _overhead(view) > mtu:
@@ -297,7 +305,7 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
         other = [n for n in alike if n.node_id != view.snapshot.node_id]
         if other:
             where = listing([view.snapshot.nodes[n.node_id].name for n in other if n.node_id in view.snapshot.nodes], 3)
-            yield warning(f"{where} has a local network of that name.", "NETWORK", "another name")
+            yield warning(f"{where} has a local network with that name.", "NETWORK", "another name")
 
 
 def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
@@ -315,14 +323,14 @@ def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
         own = [a for a in interface.addresses if subnet is not None and (":" in a) == (subnet.version == 6)]
         if subnet is not None and own and not any(ip_address(a.partition("/")[0]) in subnet for a in own):
             yield warning(
-                f"{parent} is on {listing(own, 2)}, not in {subnet}: its router would have no route.",
+                f"{parent} is on {listing(own, 2)}, not in {subnet}: the LAN's router would have no route to it.",
                 "subnet",
-                "that of the parent's network",
+                "the parent's subnet",
             )
 
 
 def subnet_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests free subnets that match the typed text; the next ones in the pools if it is empty."""
+    """Suggests free subnets that match the typed text, or the next free subnets in the pools if nothing is typed."""
     subnet = subnets.read(typed)
     free = [*free_subnets(view)]
     if subnet is not None and subnet.prefixlen:
@@ -346,19 +354,19 @@ def _with_prefix(view: FormView, typed: str) -> Iterator[str]:
 
 
 def gateway_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Lists first and last address of each subnet."""
+    """Returns completions for the gateway field: the first and last usable address of each entered subnet."""
     options = []
     for subnet in map(subnets.read, view.list("subnet")):
         if subnet is None or subnet.num_addresses < 4:
             continue
-        options.append(Candidate(str(subnet[1]), f"the first of {subnet}"))
+        options.append(Candidate(str(subnet[1]), f"first address of {subnet}"))
         if subnet.version == 4:
-            options.append(Candidate(str(subnet[-2]), f"the last of {subnet}"))
+            options.append(Candidate(str(subnet[-2]), f"last address of {subnet}"))
     return tuple(one for one in options if one.text.startswith(typed))
 
 
 def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Interfaces of this node."""
+    """Returns completions for the parent field of a macvlan or ipvlan: this node's network interfaces."""
     machine = known_routes(view).machine(view.snapshot.node_id)
     interfaces = machine.interfaces if machine is not None else ()
     return tuple(
@@ -369,7 +377,7 @@ def parent_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def option_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests the driver's options, or an option's values after ``=``."""
+    """Returns completions for ``--opt``: the driver's option names, or an option's values after ``=``."""
     key, equals, _ = typed.partition("=")
     for option in options_of(driver(view)):
         if equals and option.key == key:
@@ -384,7 +392,7 @@ def option_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def config_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Suggests config-only networks."""
+    """Returns completions for ``--config-from``: the existing config-only networks."""
     configs: dict[str, list[str]] = {}
     for network in view.snapshot.networks.values():
         if network.config_only and typed in network.name:
@@ -393,31 +401,34 @@ def config_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Draws the side panel: subnets in use, address pools and capacity, or the drivers."""
+    """Renders the form's side panel: subnets in use, address pools, and the new network's capacity.
+
+    While the driver field has the focus, the panel describes the drivers instead.
+    """
     if view.focused == "driver":
         return [*_drivers(view, cells), BLANK, *_pool(view, cells)]
     return [*_overlaps(view, cells), BLANK, *_pool(view, cells), BLANK, *_capacity(view, cells)]
 
 
 def _overlaps(view: FormView, cells: int) -> list[Line]:
-    """Compares the last valid subnet with the networks, routes and interfaces of all nodes."""
+    """Lists the subnets in use on all nodes, and marks those that overlap the subnet entered in the form."""
     chosen = next((s for s in map(subnets.read, reversed(view.list("subnet"))) if s is not None), None)
-    title = f"{chosen} against those in use" if chosen is not None else "Subnets in use"
+    title = f"{chosen} vs. subnets in use" if chosen is not None else "Subnets in use"
     rows: list[Line] = [((title, "strong bold"),)]
     groups = _groups(used(view), view.snapshot)
     if chosen is not None:
         groups.sort(key=lambda one: not one[0].overlaps(chosen) if one[0].version == chosen.version else True)
     shown = groups if len(groups) <= _MAX_SUBNETS else groups[: _MAX_SUBNETS - 1]
-    for subnet, what, entry in shown:
-        rows.append(_row(subnet, what, entry, chosen, view, cells))
+    for subnet, label, entry in shown:
+        rows.append(_row(subnet, label, entry, chosen, view, cells))
     if len(shown) < len(groups):
         rows.append(quiet(f"  and {len(groups) - len(shown)} more" + (", none overlaps" if chosen is not None else "")))
     for name, why in known_routes(view).missing[:4]:
         rows += wrap_line(line(("? ", "muted"), f"{name:<17} ", (why, "muted")), cells, indent=2)
     if len(known_routes(view).missing) > 4:
-        rows.append(quiet(f"? and {len(known_routes(view).missing) - 4} more not asked"))
+        rows.append(quiet(f"? and {len(known_routes(view).missing) - 4} more not checked"))
     if not view.gathered.extra:
-        rows.append(quiet("reading the routes of the nodes"))
+        rows.append(quiet("reading the nodes' routes"))
     return rows
 
 
@@ -432,7 +443,10 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:
-    """Returns each subnet once: routes first, then swarm networks, then local ones."""
+    """Returns (subnet, label, entry) for each subnet in use, merged across nodes.
+
+    Routes come first, then swarm networks, then local networks.
+    """
     nodes = max(1, len(snapshot.nodes))
     rows: dict[tuple[str, str], tuple[int, UsedSubnet, set[str]]] = {}
     for entry in taken:
@@ -460,7 +474,7 @@ def _node_suffix(entry: UsedSubnet, where: set[str], nodes: int, snapshot: Snaps
 
 
 def _pool(view: FormView, cells: int) -> list[Line]:
-    """Shows the pool of the next subnet and its use."""
+    """Renders the address pools that the subnet is allocated from, and their usage."""
     overlay = is_overlay(view)
     if not overlay and driver(view) != "bridge":
         return []
@@ -481,13 +495,13 @@ def _pool(view: FormView, cells: int) -> list[Line]:
     bar = gauge(count, total, max(8, min(30, cells - 20)), "")
     rows.append(line(bar, (f"  {number(count)} of {number(total)}", "muted")))
     free = free_subnets(view)
-    text = f"next free: {', '.join(free)}" if free else f"{sym('fail')} used up: type a subnet"
+    text = f"next free: {', '.join(free)}" if free else f"{sym('fail')} exhausted: enter a subnet"
     rows += wrapped(text, cells, "muted" if free else "err", limit=2)
     return rows
 
 
 def _capacity(view: FormView, cells: int) -> list[Line]:
-    """Shows the number of services that fit."""
+    """Renders how many services the network has room for."""
     subnet = next((s for s in map(subnets.read, view.list("subnet")) if isinstance(s, IPv4Network)), None)
     if subnet is None:
         free = free_subnets(view) if driver(view) in ("bridge", "overlay") else ()
@@ -502,15 +516,15 @@ def _capacity(view: FormView, cells: int) -> list[Line]:
     nodes = max(1, len(view.snapshot.nodes))
     available = max(0, count - nodes)
     text = (
-        f"{number(count)} = services + tasks + one per node: about {number(available // 2)} services of one replica, "
-        "or "
-        f"{number(max(0, available // 11))} of ten, on {plural(nodes, 'node')}"
+        f"{number(count)} IPs, one per service, task and node: "
+        f"about {number(available // 2)} services with one replica, or "
+        f"{number(max(0, available // 11))} with ten, on {plural(nodes, 'node')}"
     )
     return [*rows, *wrapped(text, cells, limit=4)]
 
 
 def _drivers(view: FormView, cells: int) -> list[Line]:
-    """Shows the purpose of each driver."""
+    """Renders the side panel's list of network drivers, each with its purpose."""
     rows: list[Line] = [(("Drivers", "strong bold"),)]
     chosen = driver(view)
     for fact in DRIVERS:

@@ -28,7 +28,7 @@ def _to_flags(values: Values) -> Values:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads the current settings and the routes of all nodes."""
+    """Fetches the current ingress settings and the routes of all nodes."""
     snapshot = cluster.snapshot
     old, names = ingress_of(snapshot), [service.name for service in publishers(snapshot)]
     request = recreate_request(old) if old is not None else NetworkCreate(name="ingress")
@@ -36,7 +36,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     first = [str(subnet[1]) for subnet in map(read, values.get("subnet", ())) if subnet is not None]
     if list(values.get("gateway", ())) == first:
         del values["gateway"]  # so that it follows a changed subnet
-    note = f"Restarted twice, and without published ports meanwhile: {listing(names, 8)}." if names else ""
+    note = f"Restarted twice, with their ports unpublished in between: {listing(names, 8)}." if names else ""
     return altered(await create.gather(cluster, scope), values=values, note=note)
 
 

@@ -1,4 +1,4 @@
-"""Form for a swarm-wide macvlan or ipvlan, with one field per node."""
+"""Form that creates a swarm-scoped macvlan or ipvlan network, with a field for each node's interface and range."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from backends.change.network.placeholder import with_placeholder
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.shared import NodeAllocation, parent_interface, shared_network, split_pool, upper_half
 from backends.change.network.subnets import Subnet
-from backends.change.plan_summary import Together
+from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request
 from backends.model import Snapshot
 from backends.routes import NodeRoutes
@@ -32,21 +32,21 @@ from tui.text.span import BLANK, Line
 _NODE_PREFIX, _EXCLUDE = "on-", "none"
 _EXTRA = (
     Flag("kind", types.STRING, "Driver", Section.BASIC, default="macvlan", choices=("macvlan", "ipvlan")),
-    Flag("vlan", types.STRING, "Number of the VLAN that its containers join", Section.BASIC),
+    Flag("vlan", types.STRING, "VLAN ID for its containers", Section.BASIC),
 )
 
 
 @dataclass(frozen=True, slots=True)
 class _NodeRow:
-    """A node's field with its address range and error."""
+    """One node in the form: the name of its field, its parent interface and IP range, and any validation error."""
 
     field: str
-    share: NodeAllocation | None
+    allocation: NodeAllocation | None
     problem: Diagnostic | None = None
 
 
 def _subnet(view: FormView) -> Subnet | None:
-    """Returns the typed subnet, or else that of this node's LAN."""
+    """Returns the typed subnet, defaulting to this node's LAN subnet."""
     texts = view.list("subnet")
     if texts or view.text("vlan"):
         return subnets.read(texts[0]) if texts else None
@@ -85,17 +85,21 @@ def _validate_rows(view: FormView) -> Iterator[_NodeRow]:
         share, problem = _part(view, field, subnet, parts[number])
         other = next((name for one, name in taken if one.overlaps(share.range)), "")
         if other and problem is None:
-            problem = error(f"{share.range} overlaps the part of {other}.", field)
+            problem = error(f"{share.range} overlaps the range of {other}.", field)
         taken.append((share.range, share.node))
         yield _NodeRow(field, share, problem)
 
 
 def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[NodeAllocation, Diagnostic | None]:
-    """Returns a node's share: as typed, or else its interface in the subnet and the next range."""
+    """Parses a node's field, such as ``eth0 10.30.130.16/28``, into its parent interface and IP range.
+
+    Returns them with any validation error. The interface defaults to the node's interface in ``subnet``, and the range
+    to ``part``.
+    """
     name, words = field.removeprefix(_NODE_PREFIX), view.text(field).split()
     node, seen = find_node(view.ctx.snapshot, name), facts.known_routes(view)
     machine = seen.machine(node.id) if node is not None else None
-    vlan, why = view.text("vlan"), next((why for one, why in seen.missing if one == name), "not asked yet")
+    vlan, why = view.text("vlan"), next((why for one, why in seen.missing if one == name), "not checked yet")
     interfaces = [word for word in words if "/" not in word]
     chosen = next((word for word in words if "/" in word), "")
     ip_range = subnets.read(chosen) if chosen else part
@@ -106,16 +110,16 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
     parent = (
         interfaces[0] if interfaces and not excluded else f"{interface}.{vlan}" if interface and vlan else interface
     )
-    share = NodeAllocation(name, parent, ip_range or part, "left out" if excluded else "" if parent else why)
+    share = NodeAllocation(name, parent, ip_range or part, "excluded" if excluded else "" if parent else why)
     if len(interfaces) > 1 or len(words) > len(interfaces) + 1:
-        return share, error("That is more than an interface and a range.", field, "eth0 10.30.130.16/28")
+        return share, error("Enter at most one interface and one range.", field, "eth0 10.30.130.16/28")
     if ip_range is None or not _within(ip_range, subnet):
-        return share, error(f"{chosen} is no part of {subnet}.", field, str(part))
+        return share, error(f"{chosen} is not within {subnet}.", field, str(part))
     return share, _parent_problem(view, field, share, machine) if not share.skip_reason else None
 
 
 def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: NodeRoutes | None) -> Diagnostic | None:
-    """Reports a parent interface that is missing or already used; each supports only one such network."""
+    """Returns an error if a node's parent interface does not exist or is already used by another network."""
     names = [i.name for i in machine.interfaces if not i.name.startswith(("veth", "docker", "br-"))] if machine else []
     if names and share.parent not in names and share.parent.partition(".")[0] not in names:
         return error(f"{share.node} has no interface {share.parent}.", field, listing(names, 4))
@@ -126,7 +130,9 @@ def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: 
             machine is not None and other.node_id == machine.node_id and other.options.get(PARENT) == share.parent
         )
         if same_parent and (other.name in sources or not other.config_only):
-            return error(f"{share.parent} carries {other.name} already, and takes one such network.", field, "a VLAN")
+            return error(
+                f"{share.parent} is already used by {other.name}, and supports only one such network.", field, "a VLAN"
+            )
     return None
 
 
@@ -134,9 +140,9 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
     errors = list(check_name(view.text("NETWORK"), "NETWORK")) if view.text("NETWORK") else []
     vlan, texts = view.text("vlan"), view.list("subnet")
     if vlan and not (vlan.isdecimal() and 1 <= int(vlan[:5]) <= 4094):
-        errors.append(error(f"{vlan} is no VLAN.", "vlan", "a number from 1 to 4094"))
+        errors.append(error(f"{vlan} is not a valid VLAN ID.", "vlan", "a number from 1 to 4094"))
     if len(texts) > 1:
-        errors.append(error("It takes one subnet here.", "subnet", texts[0]))
+        errors.append(error("Only one subnet is allowed here.", "subnet", texts[0]))
     pool, subnet, rows = _pool(view), _subnet(view), _rows(view)
     if subnet is not None:
         for name, example in (
@@ -146,25 +152,31 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
             text, ending = view.text(name), example[example.index("/") :] if name == "gateway" else ""
             part = subnets.read(text + ending) if text else subnet
             if part is None or not _within(part, subnet):
-                errors.append(error(f"{text} is no part of {subnet}.", name, example.removesuffix(ending)))
+                errors.append(error(f"{text} is not within {subnet}.", name, example.removesuffix(ending)))
     if subnet is None and not texts and view.gathered.extra is not None:
         whose = f"VLAN {vlan}" if vlan else "the LAN"
-        errors.append(error(f"The subnet of {whose} is not known here.", "subnet", "such as 10.30.130.0/24"))
+        errors.append(error(f"The subnet of {whose} is unknown.", "subnet", "such as 10.30.130.0/24"))
     if pool is not None and not split_pool(pool, len(rows)):
         errors.append(error(f"{pool} is too small for {plural(len(rows), 'node')}.", "ip-range", "a larger one"))
     errors += [row.problem for row in rows if row.problem is not None]
     if (
         rows
-        and all(row.share is not None and row.share.skip_reason for row in rows)
+        and all(row.allocation is not None and row.allocation.skip_reason for row in rows)
         and view.gathered.extra is not None
     ):
-        errors.append(error("No node is left to make it on.", rows[0].field, "an interface, such as eth0"))
+        errors.append(error("No node is left to create it on.", rows[0].field, "an interface, such as eth0"))
     return errors
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the change; empty while no node has a valid range, since the fields show why."""
-    shares, subnet = [row.share for row in _rows(view) if row.share is not None and row.problem is None], _subnet(view)
+    """Builds the requests that create a config-only network on each node and then the swarm-scoped network.
+
+    Returns an empty tuple if no node has a valid IP range; the fields already show those errors.
+    """
+    shares, subnet = (
+        [row.allocation for row in _rows(view) if row.allocation is not None and row.problem is None],
+        _subnet(view),
+    )
     if not isinstance(request, NetworkCreate) or subnet is None or all(share.skip_reason for share in shares):
         return ()
     gateway = view.text("gateway") or str(subnet[1])
@@ -186,30 +198,34 @@ def _to_flags(values: Values) -> Values:
 
 def _node_verdict(field: str, view: FormView) -> Line | None:
     row = next(one for one in _rows(view) if one.field == field)
-    if row.share is None or row.problem is not None:
+    if row.allocation is None or row.problem is not None:
         return None
-    return quiet(row.share.skip_reason) if row.share.skip_reason else good(f"{row.share.parent} {row.share.range}")
+    return (
+        quiet(row.allocation.skip_reason)
+        if row.allocation.skip_reason
+        else good(f"{row.allocation.parent} {row.allocation.range}")
+    )
 
 
 def _default_hint(name: str, value: Callable[[FormView], object]) -> Callable[[FormView], Line | None]:
-    """Returns a verdict that shows the default while a field is empty."""
+    """Returns a callback for the hint beside field ``name``, which shows its default value while it is empty."""
 
     def verdict(view: FormView) -> Line | None:
         default = None if view.list(name) else value(view)
-        return quiet(f"else {default}") if default is not None else None
+        return quiet(f"default {default}") if default is not None else None
 
     return verdict
 
 
 def _side(view: FormView, cells: int) -> Sequence[Line]:
-    """Draws the current plan."""
+    """Renders the side panel: a summary of the planned change and its warnings."""
     change = _build(view, view.request) if view.request is not None else ()
     rows: list[Line] = [heading("Plan", quiet("nothing has been done yet"), cells)]
-    if not isinstance(change, Together):
-        return [*rows, *wrapped("It is shown here once the fields say enough.", cells)]
+    if not isinstance(change, AtomicSequence):
+        return [*rows, *wrapped("The plan appears once the required fields are filled in.", cells)]
     for text in change.summary.main:
         rows += wrapped(text, cells)
-    rows += [BLANK, caution("Know first")]
+    rows += [BLANK, caution("Before you continue")]
     for text in change.summary.cautions:
         rows += [*wrapped(text, cells, indent=2), BLANK]
     return rows
@@ -218,17 +234,19 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
 _FIELDS = {
     **{name: create.FIELDS[name] for name in ("NETWORK", "aux-address", "label")},
     "opt": FieldSpec("Other options", "Such as macvlan_mode=bridge or ipvlan_mode=l2."),
-    "kind": FieldSpec("Kind", "ipvlan where a switch or hypervisor drops MAC addresses that it does not know."),
+    "kind": FieldSpec("Kind", "Use ipvlan if a switch or hypervisor drops unknown MAC addresses."),
     "vlan": FieldSpec(
         "VLAN", "Docker adds it to the interface: eth0.130.", verdict=_default_hint("vlan", lambda _: "none")
     ),
-    "subnet": FieldSpec(about="That of the LAN.", verdict=_default_hint("subnet", _subnet)),
+    "subnet": FieldSpec(about="The subnet of the LAN.", verdict=_default_hint("subnet", _subnet)),
     "gateway": FieldSpec(
         about="The router of the LAN.",
         verdict=_default_hint("gateway", lambda view: subnet[1] if (subnet := _subnet(view)) is not None else None),
     ),
     "ip-range": FieldSpec(
-        "For Docker", "Divided among the nodes. Nobody else may use these.", verdict=_default_hint("ip-range", _pool)
+        "IP range",
+        "Divided among the nodes. Nothing else on the LAN may use these addresses.",
+        verdict=_default_hint("ip-range", _pool),
     ),
 }
 
@@ -238,7 +256,7 @@ def _for_cluster(spec: FormSpec, snapshot: Snapshot) -> FormSpec:
     flags = tuple(
         Flag(f"{_NODE_PREFIX}{name}", types.STRING, f"Interface and range on {name}", Section.BASIC) for name in names
     )
-    about = f"An interface, a range or both: eth0 10.30.130.16/28. {_EXCLUDE} leaves the node out."
+    about = f"An interface, a range or both: eth0 10.30.130.16/28. {_EXCLUDE} excludes the node."
     fields = {
         f"{_NODE_PREFIX}{name}": FieldSpec(name, about, verdict=partial(_node_verdict, f"{_NODE_PREFIX}{name}"))
         for name in names

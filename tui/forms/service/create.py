@@ -15,7 +15,7 @@ FIELDS = MappingProxyType(
     {
         "IMAGE": FieldSpec(
             "Image",
-            "NAME:TAG. Its digest is looked up, so that all nodes run the same image.",
+            "NAME:TAG. It is resolved to a digest, so that all nodes run the same image.",
             verdict=facts.image_verdict,
             below=facts.image_below,
             offer=facts.image_offer,

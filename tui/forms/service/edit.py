@@ -51,7 +51,7 @@ _EFFECTS = {
 
 @dataclass(frozen=True, slots=True)
 class StoredService:
-    """A service as stored, without the engine's defaults."""
+    """A service as the swarm stores it, without the engine's defaults filled in."""
 
     id: str
     name: str
@@ -61,16 +61,16 @@ class StoredService:
 
 
 async def _read(cluster: Cluster, scope: tuple[Key, ...]) -> StoredService:
-    """Reads a service without the engine's defaults. Raises ``BackendError``."""
+    """Fetches a service's spec without the engine's defaults. Raises ``BackendError``."""
     if not scope:
-        raise BackendError("There is no service under the cursor.")
+        raise BackendError("No service is selected.")
     key = scope[-1]
     inspected = as_object(
         await cluster.engine.call("GET", f"/services/{segment(key.id)}{query(insertDefaults='false')}")
     )
     spec = inspected.get("Spec")
     if not isinstance(spec, dict):
-        raise BadResponse("The engine's answer holds no service.")
+        raise BadResponse("The engine's response contains no service.")
     names = network_names(cluster.snapshot)
     version = int(nested(inspected, "Version", "Index") or 0)
     return StoredService(str(inspected.get("ID", key.id)), str(spec.get("Name", "")), version, spec, names)
@@ -82,10 +82,10 @@ def _stored(view: FormView) -> StoredService | None:
 
 
 def _update(view: FormView, desired: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the ``service update`` that turns the stored spec into the fields' values."""
+    """Builds the ``service update`` request that changes the service to match the form, or returns the errors."""
     stored = _stored(view)
     if stored is None or not isinstance(desired, ServiceCreate):
-        return (FlagError("The service is still being read."),)
+        return (FlagError("The service is still loading."),)
     update = update_of(stored.name, stored.spec, desired, stored.names)
     if isinstance(update, ServiceUpdate) and "force" in view.values:
         return ServiceUpdate(name=update.name, options=update.options.with_values(UPDATE, "force", ("true",)))
@@ -93,7 +93,7 @@ def _update(view: FormView, desired: Request) -> Request | tuple[FlagError, ...]
 
 
 def specs(view: FormView, desired: Request) -> tuple[Spec, Spec] | None:
-    """Returns (spec before, spec after), with networks by ID where known; ``None`` while values are invalid."""
+    """Returns the service's spec before and after the edit; ``None`` while the form's values are invalid."""
     stored = _stored(view)
     update = _update(view, desired)
     if stored is None or not isinstance(update, ServiceUpdate):
@@ -105,7 +105,7 @@ def specs(view: FormView, desired: Request) -> tuple[Spec, Spec] | None:
 
 
 def _applied(stored: StoredService, options: OptionSet, environment: CommandEnvironment, snapshot: Snapshot) -> Spec:
-    """Returns the spec after flags of ``service update``. Raises ``BadCommand`` and ``BadValue``."""
+    """Returns the spec with the ``service update`` flags applied. Raises ``BadCommand`` and ``BadValue``."""
     build = updated_spec(stored.spec, options, environment)
     spec = build.spec
     ids = {network.name: network.id for network in snapshot.networks.values()}
@@ -124,7 +124,7 @@ def _applied(stored: StoredService, options: OptionSet, environment: CommandEnvi
 
 
 def changed(view: FormView) -> tuple[FieldChange, ...]:
-    """Returns the changed values with their effect on tasks."""
+    """Returns the service settings that the user has changed in the form, each with its effect on running tasks."""
 
     def make() -> tuple[FieldChange, ...]:
         pair_of_specs = specs(view, view.request) if view.request is not None else None
@@ -135,10 +135,13 @@ def changed(view: FormView) -> tuple[FieldChange, ...]:
 
 
 def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
-    """Returns the field values after a pasted ``service update``, or why it does not apply."""
+    """Applies a pasted ``docker service update`` to the stored service and returns the resulting field values.
+
+    Returns an error message instead if the command cannot be applied.
+    """
     stored = _stored(view)
     if stored is None:
-        return "The service is still being read."
+        return "The service is still loading."
     if not isinstance(request, ServiceUpdate):
         return "This is not a docker service update."
     try:
@@ -158,7 +161,10 @@ def values_after(view: FormView, request: Request) -> dict[str, Any] | str:
 
 
 def side(view: FormView, cells: int) -> list[Line]:
-    """Draws the side panel: changes and restarts, or the create form's panel while nothing has changed."""
+    """Renders the edit form's side panel: the changed settings and which of them restart tasks.
+
+    While nothing has changed, it shows the side panel of the service create form.
+    """
     diffs = changed(view)
     if not diffs:
         return [heading("Changes", quiet("nothing yet"), cells), (), *facts.side(view, cells)]
@@ -186,14 +192,16 @@ def _difference(change: FieldChange, what: str, cells: int) -> list[Line]:
 
 
 def _shown(change: FieldChange) -> tuple[str, str]:
-    """Formats both values in readable units, without secrets."""
+    """Formats a change's old and new values in readable units, without secrets."""
     path = change.path
     values = (change.before, change.after)
     last = path[-1] if path else ""
     if last == "Image":
         return _pair(values, lambda image: fit_image(image, _IMAGE))
     if "Networks" in path:
-        return ("on it" if change.before is not None else ""), ("on it" if change.after is not None else "left")
+        return ("attached" if change.before is not None else ""), (
+            "attached" if change.after is not None else "detached"
+        )
     if "Mounts" in path:
         return _pair(values, _mount)
     if "Secrets" in path or "Configs" in path:
@@ -209,7 +217,7 @@ def _shown(change: FieldChange) -> tuple[str, str]:
 
 
 def _mount(mount: Any) -> str:
-    """Formats a mount as ``volume data``."""
+    """Formats a mount as its type and source, such as ``volume data``."""
     return " ".join(filter(None, (str(mount.get("Type", "")), str(mount.get("Source", "")))))
 
 
@@ -250,7 +258,7 @@ def _tasks(view: FormView) -> int:
 
 
 def _rollout(view: FormView, diffs: Sequence[FieldChange], cells: int) -> list[Line]:
-    """Describes the update policy."""
+    """Describes how the tasks would be replaced under the update policy; empty if the edit restarts none."""
     if strongest_effect(diffs) is not Effect.RESTARTS:
         return []
     after = facts.service(view)
@@ -266,17 +274,15 @@ def _availability_note(after: Service, tasks: int) -> str:
     config = after.update_config
     at_once = (config.parallelism if config is not None else 1) or tasks
     if config is not None and config.order == "start-first":
-        return "start first: all keep serving"
+        return "start first: all tasks keep serving"
     left = max(0, tasks - at_once)
     if not left:
-        return (
-            "stop first: none serves during the replacement" if tasks <= 1 else "stop first: for a moment none serves"
-        )
-    return f"stop first: {left} of {tasks} serve while {'one is' if at_once == 1 else f'{at_once} are'} replaced"
+        return "stop first: downtime during the replacement" if tasks <= 1 else "stop first: brief downtime"
+    return f"stop first: {left} of {tasks} up while {'one is' if at_once == 1 else f'{at_once} are'} replaced"
 
 
 def impact(view: FormView) -> Line | None:
-    """Shows the number of restarting tasks, beside the button."""
+    """Returns the text beside the submit button: the number of tasks that will restart."""
     diffs = changed(view)
     if not diffs:
         return None
@@ -285,13 +291,13 @@ def impact(view: FormView) -> Line | None:
         count = _tasks(view)
         after = facts.service(view)
         config = after.update_config if after is not None else None
-        order = "one after the other" if config is None or config.parallelism == 1 else "by its update policy"
+        order = "one at a time" if config is None or config.parallelism == 1 else "by its update policy"
         text = f"{sym('look')} {plural(count, 'task')} restart{'s' if count == 1 else ''}"
         return line((text, "warn"), (f", {order}" if count > 1 else "", "muted"))
     if strongest is Effect.MOVES:
         return line((f"{sym('look')} tasks on unsuitable nodes move", "warn"))
     send = view.ctx.keys.get("form.send", "^s")
-    return line(("no task restarts", "muted"), (f"   {send}", "strong bold"), (" updates it", "muted"))
+    return line(("no task restarts", "muted"), (f"   {send}", "strong bold"), (" update", "muted"))
 
 
 async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
@@ -299,10 +305,10 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 
 def original_of(stored: StoredService) -> Original:
-    """Builds the initial state of an edit."""
+    """Converts a stored service to the initial values of its edit form, against which changes are detected."""
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     note = (
-        "Everything that you do not change stays as it is, including settings without a field here.\n"
+        "Only your changes are applied; all other settings are kept, including those without a field.\n"
         "Name and mode cannot be changed; D duplicates the service."
     )
     return Original(stored.name, values, stored, stored.version, note, stored.spec)
@@ -320,12 +326,12 @@ async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     values.pop("name", None)
     lost = sorted({path_label(path) for path in unreproduced_fields(stored.spec, stored.names)})
-    note = f"Not copied, for lack of a docker flag: {listing(lost, 8)}." if lost else ""
+    note = f"Not copied (no docker flag exists): {listing(lost, 8)}." if lost else ""
     return Gathered(values=values, note=note)
 
 
 def key_of(request: Request, snapshot: Snapshot) -> Key | None:
-    """Finds the service that a line names."""
+    """Returns the key of the service that a ``service update`` request names, if it exists."""
     service = find_service(snapshot, request.name) if isinstance(request, ServiceUpdate) else None
     return service.key if service is not None else None
 

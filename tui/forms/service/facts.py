@@ -1,4 +1,4 @@
-"""Placement, addresses and errors for the service form, based on cluster state."""
+"""Hints, suggestions, checks and the side panel of the service form, computed from the cluster's state."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.image_reference import reference_error
 from backends.change.cli.numbers import parse_size
 from backends.change.diagnostic import Diagnostic, Severity
-from backends.change.service.check import CheckedService, next_free_port, subject
+from backends.change.service.check import CheckedService, checked_service, next_free_port
 from backends.change.service.compile import new_spec
 from backends.change.service.ports import parse_ports, show_port
 from backends.change.service.references import CONFIG, SECRET
@@ -32,7 +32,7 @@ def edited_id(view: FormView) -> str:
 
 
 def candidate(view: FormView) -> CheckedService | None:
-    """Builds a service from the current values; ``None`` if they are invalid."""
+    """Builds the service that the form's current values describe; ``None`` if they are invalid."""
 
     def make() -> CheckedService | None:
         request = view.request
@@ -44,14 +44,14 @@ def candidate(view: FormView) -> CheckedService | None:
             return None
         if build.networks:
             build.task["Networks"] = build.networks
-        return subject(build.spec, edited_id(view))
+        return checked_service(build.spec, edited_id(view))
 
     checked: CheckedService | None = view.once("service", make)
     return checked
 
 
 def placement_of(view: FormView) -> Placement | None:
-    """Finds the nodes that the service can run on."""
+    """Returns which nodes can run the service in the form; ``None`` if the values are invalid or no nodes are known."""
 
     def make() -> Placement | None:
         checked = candidate(view)
@@ -62,13 +62,13 @@ def placement_of(view: FormView) -> Placement | None:
 
 
 def service(view: FormView) -> Service | None:
-    """Returns the model ``Service`` for the current values."""
+    """Returns the ``Service`` that the form's values describe; ``None`` if they are invalid."""
     checked = candidate(view)
     return checked.service if checked is not None else None
 
 
 def image_verdict(view: FormView) -> Line | None:
-    """Shows the number of nodes that have the image."""
+    """Returns the hint for the image field: how many nodes have the image, or ``will be pulled``."""
     if not view.is_valid("IMAGE"):
         return None
     have, checked = nodes_with_image(view)
@@ -82,20 +82,20 @@ def image_verdict(view: FormView) -> Line | None:
 
 
 def image_below(view: FormView) -> Line | None:
-    """Shows the nodes that have to pull the image."""
+    """Returns the note below the image field, which says that nodes without the image will pull it."""
     if not view.is_valid("IMAGE"):
         return None
     have, checked = nodes_with_image(view)
     others = len(view.snapshot.nodes) - len(checked)
     if others > 0:
-        return quiet(f"{plural(others, 'other node was', 'other nodes were')} not asked; nodes without it pull it")
+        return quiet(f"{plural(others, 'other node was', 'other nodes were')} not checked; nodes without it pull it")
     if have and len(have) < len(view.snapshot.nodes):
         return quiet("the other nodes pull it when a task starts")
     return None
 
 
 def nodes_with_image(view: FormView) -> tuple[set[str], set[str]]:
-    """Returns (nodes with the image, nodes whose images are known)."""
+    """Returns two sets of node IDs: the nodes that have the form's image, and all nodes whose images are known."""
     reference = _full(view.text("IMAGE"))
     have: set[str] = set()
     checked: set[str] = set()
@@ -117,7 +117,7 @@ def _full(reference: str) -> str:
 
 
 def image_offer(view: FormView) -> FieldOffer | None:
-    """Offers the reference in lower case."""
+    """Suggests the lower-case form of the image reference if upper-case letters make the reference invalid."""
     text = view.text("IMAGE").strip()
     lower = text.lower()
     if (
@@ -131,14 +131,14 @@ def image_offer(view: FormView) -> FieldOffer | None:
 
 
 def name_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ free``."""
+    """Returns the hint for the name field: ``✓ free`` if the service name is available."""
     if not view.list("name"):
         return quiet("random if empty")
     return good("free") if view.is_valid("name") else None
 
 
 def name_offer(view: FormView) -> FieldOffer | None:
-    """Offers the next free name."""
+    """Suggests an unused service name, such as ``web2``, if the name entered is taken."""
     text = view.text("name")
     taken = {one.name for one in view.snapshot.services.values()}
     if text not in taken:
@@ -150,7 +150,7 @@ def name_offer(view: FormView) -> FieldOffer | None:
 
 
 def replicas_verdict(view: FormView) -> Line | None:
-    """Shows the number of nodes for the replicas."""
+    """Returns the hint for the replicas field: how many nodes can run the service."""
     svc, where = service(view), placement_of(view)
     if svc is None or where is None:
         return None
@@ -166,7 +166,7 @@ def replicas_verdict(view: FormView) -> Line | None:
 
 
 def network_verdict(view: FormView) -> Line | None:
-    """Shows the network's driver and subnets, or the number of networks."""
+    """Returns the hint for the network field: a single network's driver and subnets, or the number of networks."""
     svc = service(view)
     if svc is None or not view.is_valid("network"):
         return None
@@ -178,7 +178,7 @@ def network_verdict(view: FormView) -> Line | None:
 
 
 def publish_verdict(view: FormView) -> Line | None:
-    """Shows mode and protocol of the published ports."""
+    """Returns the hint for the published ports, such as ``✓ 8080 is free, ingress, tcp``."""
     ports = [port for text in view.list("publish") for port in _ports(text)]
     if not ports:
         return None
@@ -202,7 +202,7 @@ def _ports(text: str) -> list[dict[str, Any]]:
 
 
 def publish_offer(view: FormView) -> FieldOffer | None:
-    """Suggests the next free port for the first one in use."""
+    """Suggests a free port to replace the first port that is already in use."""
     service_id = edited_id(view)
     others = [p for p in relations(view.snapshot).ports if not service_id or p.service_id != service_id]
     texts = list(view.list("publish"))
@@ -225,13 +225,13 @@ def publish_offer(view: FormView) -> FieldOffer | None:
 
 
 def env_verdict(view: FormView) -> Line | None:
-    """Shows ``2 variables``."""
+    """Returns the hint for the environment field, such as ``2 variables``."""
     count = len(view.list("env"))
     return quiet(plural(count, "variable")) if count else None
 
 
 def exist(name: str) -> Callable[[FormView], Line | None]:
-    """Shows ``✓ exists`` for secrets and configs."""
+    """Returns a hint callback for the secret or config field ``name``. It shows ``✓ exists`` if the field is valid."""
 
     def verdict(view: FormView) -> Line | None:
         if not view.is_valid(name):
@@ -243,7 +243,7 @@ def exist(name: str) -> Callable[[FormView], Line | None]:
 
 
 def constraint_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ matches 2 of 6``."""
+    """Returns the hint for the placement constraints: how many nodes match, such as ``✓ matches 2 of 6``."""
     texts = view.list("constraint")
     if not texts:
         return quiet("any node")
@@ -256,7 +256,7 @@ def constraint_verdict(view: FormView) -> Line | None:
 
 
 def constraint_below(view: FormView) -> Line | None:
-    """Shows the matching nodes."""
+    """Returns the names of the nodes that match the placement constraints, shown below that field."""
     matching, _ = _matching(view)
     return quiet(listing(matching, 6)) if view.list("constraint") and matching else None
 
@@ -268,7 +268,7 @@ def _matching(view: FormView) -> tuple[list[str], int]:
 
 
 def memory_verdict(name: str) -> Callable[[FormView], Line | None]:
-    """Shows the number of suitable nodes with so much memory."""
+    """Returns a hint callback that shows how many eligible nodes have the memory requested in field ``name``."""
 
     def verdict(view: FormView) -> Line | None:
         try:
@@ -309,7 +309,7 @@ def _references(view: FormView, name: str, kind: Kind) -> Iterator[Diagnostic]:
 
 
 def side(view: FormView, cells: int) -> list[Line]:
-    """Draws the side panel: nodes, addresses and reachable services."""
+    """Renders the side panel: where the service can run, the IP addresses it needs, and the services it can reach."""
     rows: list[Line] = []
     where = placement_of(view)
     if where is not None:
@@ -350,7 +350,7 @@ def _runs(view: FormView, node_id: str) -> str:
     running = sum(1 for task in relations(view.snapshot).tasks_on(node_id) if task.state == "running")
     have, checked = nodes_with_image(view)
     image = "has the image" if node_id in have else "pulls the image" if node_id in checked else ""
-    runs = f"runs {running}" if Kind.TASK in view.snapshot.listed else ""
+    runs = f"{running} running" if Kind.TASK in view.snapshot.listed else ""
     return "; ".join(filter(None, (runs, image))) or "fits"
 
 

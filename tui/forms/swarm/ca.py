@@ -16,14 +16,14 @@ from tui.text.ago import duration
 from tui.text.span import BLANK, Line
 
 _EFFECTS = (
-    "All nodes get new certificates, one after the other. Tasks keep running.",
+    "All nodes get new certificates, one at a time. Tasks keep running.",
     "Join tokens change, because they contain the root's digest. Old ones no longer work.",
-    "A node that is down gets its certificate when it is back, if its old one is still valid then.",
+    "A node that is down gets its certificate when it returns, if its old one is still valid.",
 )
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Shows the effects of a rotation."""
+    """Renders the side panel, which describes the effects of rotating the CA."""
     swarm, nodes = view.snapshot.swarm, view.snapshot.nodes
     out: list[Line] = [heading("Effects", quiet(plural(len(nodes), "node")), cells)]
     for text in _EFFECTS:
@@ -43,7 +43,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
 
 
 def _rotate(values: Values) -> Values:
-    """Adds ``--rotate``: without it, the certificate would only be shown."""
+    """Adds ``--rotate``, without which ``docker swarm ca`` only prints the certificate."""
     return {**values, "rotate": ("true",)}
 
 
@@ -67,7 +67,7 @@ SPEC = FormSpec(
             "ca-key": FieldSpec(
                 "Root key", "PEM file with its key, which is sent to the managers but never journaled."
             ),
-            "external-ca": FieldSpec("External CA", "protocol=cfssl,url=https://… of a CA that signs instead."),
+            "external-ca": FieldSpec("External CA", "External signing endpoint: protocol=cfssl,url=https://…"),
         }
     ),
     side=side,

@@ -20,29 +20,29 @@ from tui.text.span import BLANK, Line, line
 
 #: Maximum number of containers listed.
 _MAX_CONTAINERS = 6
-_LIVE_RESTORE_OFF = 'take "live-restore" out of /etc/docker/daemon.json, then systemctl reload docker'
+_LIVE_RESTORE_OFF = 'remove "live-restore" from /etc/docker/daemon.json, then systemctl reload docker'
 #: Ranges searched for a pool that avoids the machine's networks, each with the pool's prefix length.
 POOLS = (("10.0.0.0/8", 12), ("172.16.0.0/12", 14), ("192.168.0.0/16", 18))
 
 
 @dataclass(frozen=True, slots=True)
 class MachineNetwork:
-    """Interfaces and ports of the machine, read when the form opens."""
+    """The network interfaces and ports of the engine's host, fetched when the ``swarm init`` form opens."""
 
     addresses: tuple[Address, ...] = ()
     facts: Facts | None = None
     missing: Mapping[str, str] = field(default_factory=dict)
-    """Why interfaces could not be read, by host name."""
+    """Maps a host name to the reason why its interfaces could not be listed."""
 
 
 def machine(view: FormView) -> MachineNetwork:
-    """Returns the machine's network; empty until it is read."""
+    """Returns the network interfaces and ports of the engine's host; empty until they have loaded."""
     extra = view.gathered.extra
     return extra if isinstance(extra, MachineNetwork) else MachineNetwork()
 
 
 def address_at(view: FormView, name: str) -> Address | None:
-    """Returns the machine's address that a field names, by IP or by interface."""
+    """Returns the machine's address that matches the IP or interface name in field ``name``, or ``None``."""
     host = _host(view.text(name))
     return next((one for one in machine(view).addresses if host in (one.text, one.interface)), None)
 
@@ -59,7 +59,7 @@ def _port(text: str) -> int:
 
 
 def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Lists the addresses of the machine, the best first."""
+    """Returns the machine's addresses as completions, the most suitable first."""
     return tuple(
         Candidate(one.text, f"{one.interface}, /{one.prefix}, mtu {one.mtu or '?'}: {one.note}")
         for one in machine(view).addresses
@@ -68,7 +68,7 @@ def address_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def listen_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Lists the wildcard address, then each single one."""
+    """Suggests the wildcard address, then each of the machine's addresses."""
     options = [Candidate("0.0.0.0:2377", "all addresses, the default")]
     options += [
         Candidate(f"{_shown(one.text)}:2377", one.interface) for one in machine(view).addresses if not one.local_only
@@ -81,22 +81,22 @@ def _shown(address: str) -> str:
 
 
 def advertise_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ eth0``, or why other nodes cannot reach the address."""
+    """Returns the hint for the advertise address: ``✓ eth0``, or why other nodes cannot reach it."""
     if not view.text("advertise-addr"):
         if not machine(view).addresses:
-            return quiet("unknown, type one")
+            return quiet("unknown, enter one")
         several = len([one for one in machine(view).addresses if not one.local_only and one.up]) > 1
-        return caution("several, choose one") if several else quiet("the only one")
+        return caution("several, choose one") if several else quiet("uses the only address")
     address = address_at(view, "advertise-addr")
     if address is None:
         return quiet("not on this machine") if machine(view).addresses else None
     if address.local_only:
         return bad(f"{address.interface}: this machine only")
-    return caution(f"{address.interface}: small packets") if address.tunnel else good(address.interface)
+    return caution(f"{address.interface}: low MTU") if address.tunnel else good(address.interface)
 
 
 def advertise_below(view: FormView) -> Line | None:
-    """Shows interface, subnet and MTU of the address."""
+    """Returns the interface, subnet and MTU of the advertise address, shown below its field."""
     address = address_at(view, "advertise-addr")
     if address is None:
         missing = next(iter(machine(view).missing.values()), "")
@@ -105,7 +105,7 @@ def advertise_below(view: FormView) -> Line | None:
 
 
 def advertise_offer(view: FormView) -> FieldOffer | None:
-    """Offers the best address."""
+    """Suggests the machine's most suitable advertise address, unless the field already contains it."""
     addresses = machine(view).addresses
     if not addresses or addresses[0].text == _host(view.text("advertise-addr")):
         return None
@@ -113,7 +113,7 @@ def advertise_offer(view: FormView) -> FieldOffer | None:
 
 
 def listen_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ 2377 is free``."""
+    """Returns the hint for the listen address: whether its port is available, such as ``✓ 2377 is free``."""
     return _tcp(view, _port(view.text("listen-addr") or "0.0.0.0:2377"))
 
 
@@ -125,7 +125,7 @@ def _tcp(view: FormView, port: int) -> Line | None:
 
 
 def data_verdict(view: FormView) -> Line | None:
-    """Shows the interface of container traffic."""
+    """Returns a hint naming the interface used for container traffic."""
     if not view.text("data-path-addr"):
         return quiet("the advertise address")
     address = address_at(view, "data-path-addr")
@@ -133,7 +133,7 @@ def data_verdict(view: FormView) -> Line | None:
 
 
 def port_verdict(view: FormView) -> Line | None:
-    """Shows whether the data path port is free."""
+    """Returns the hint for the data path port: whether that UDP port is free on the machine."""
     text = view.text("data-path-port")
     port = int(text) if text.isdecimal() and text != "0" else 4789
     facts = machine(view).facts
@@ -143,14 +143,14 @@ def port_verdict(view: FormView) -> Line | None:
 
 
 def pools(view: FormView) -> tuple[str, ...]:
-    """Returns the chosen or default pools."""
+    """Returns the address pools entered in the form, or else the default pools."""
     return tuple(part for text in view.list("default-addr-pool") for part in text.split(",")) or (
         subnets.SWARM_POOL[0],
     )
 
 
 def free_pools(view: FormView) -> tuple[str, ...]:
-    """Pools that overlap none of the machine's networks."""
+    """Returns address pools that do not overlap any of the machine's networks."""
     free: tuple[str, ...] = view.once("free-pools", lambda: _free(view))
     return free
 
@@ -161,7 +161,7 @@ def _free(view: FormView) -> tuple[str, ...]:
 
 
 def overlapped(view: FormView) -> str:
-    """Finds the first of the machine's networks that overlaps a pool, with its name; empty where none does."""
+    """Returns the first subnet in use that overlaps an address pool, and what uses it; empty if there is no overlap."""
     used = subnets.used_subnets(view.snapshot, view.gathered.routes)
     for text in pools(view):
         pool = subnets.read(text)
@@ -171,7 +171,7 @@ def overlapped(view: FormView) -> str:
 
 
 def pool_list(view: FormView, typed: str) -> Sequence[Candidate]:
-    """Lists free pools and the default."""
+    """Returns the free address pools and the default pool as completions."""
     options = [Candidate(text, "overlaps no network of this machine") for text in free_pools(view)]
     if subnets.SWARM_POOL[0] not in {one.text for one in options}:
         options.append(Candidate(subnets.SWARM_POOL[0], "the default"))
@@ -179,7 +179,7 @@ def pool_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def pool_verdict(view: FormView) -> Line | None:
-    """Shows ``✓ no overlap`` with networks of the machine."""
+    """Returns the hint for the address pools: whether they overlap the machine's networks, such as ``✓ no overlap``."""
     if view.list("default-addr-pool") and not view.is_valid("default-addr-pool"):
         return None
     if overlapped(view):
@@ -189,13 +189,13 @@ def pool_verdict(view: FormView) -> Line | None:
 
 
 def pool_offer(view: FormView) -> FieldOffer | None:
-    """Suggests a free pool instead of an overlapping one."""
+    """Suggests a free address pool if the current one overlaps a subnet in use."""
     free = free_pools(view)
     return FieldOffer(free[0], (free[0],)) if overlapped(view) and free else None
 
 
 def size_verdict(view: FormView) -> Line | None:
-    """Shows the number of networks."""
+    """Returns a hint with the number of networks that fit in the address pools."""
     text = view.text("default-addr-pool-mask-length") or "24"
     if not text.isdecimal() or view.errors("default-addr-pool-mask-length"):
         return None
@@ -204,20 +204,18 @@ def size_verdict(view: FormView) -> Line | None:
 
 
 def availability_verdict(view: FormView) -> Line | None:
-    """Shows the effect of the choice."""
-    effects = {"pause": "takes no new tasks", "drain": "runs no tasks"}
-    return quiet(effects.get(view.text("availability"), "takes tasks"))
+    effects = {"pause": "gets no new tasks", "drain": "runs no tasks"}
+    return quiet(effects.get(view.text("availability"), "accepts tasks"))
 
 
 def autolock_verdict(view: FormView) -> Line | None:
-    """Shows the effect of the choice."""
     if view.text("autolock") == "true":
         return caution("store the key shown next")
     return quiet("no unlock key")
 
 
 def checks(view: FormView) -> list[Diagnostic]:
-    """Warnings about unreachable addresses and ports in use."""
+    """Returns warnings about unreachable addresses and ports in use."""
     return list(_checks(view))
 
 
@@ -233,7 +231,7 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Draws the side panel: the machine, the effects and the next steps."""
+    """Renders the side panel: machine details, the effects of ``swarm init``, and the next steps."""
     return [
         *_machine(view, cells),
         BLANK,
@@ -252,7 +250,10 @@ def _machine(view: FormView, cells: int) -> list[Line]:
     if engine is not None:
         out.append(cut_line(line(good(f"engine {engine.version}"), (f"   API {engine.api_version}", "muted")), cells))
         if engine.live_restore:
-            out += [bad("live-restore is on: swarm mode forbids it"), *wrapped(_LIVE_RESTORE_OFF, cells, indent=2)]
+            out += [
+                bad("live-restore is on: incompatible with swarm mode"),
+                *wrapped(_LIVE_RESTORE_OFF, cells, indent=2),
+            ]
         if engine.rootless:
             out.append(caution("a rootless engine: overlay networks do not work"))
     if facts is None:
@@ -270,7 +271,7 @@ def _machine(view: FormView, cells: int) -> list[Line]:
     if busy:
         out.append(bad(f"{listing(busy, 3)} in use"))
     elif facts.tcp is not None:
-        out.append(good("2377, 7946 and 4789 are free"))
+        out.append(good(f"2377, 7946 and {_required_ports(view, 'udp')[-1]} are free"))
     return out
 
 
@@ -282,15 +283,15 @@ def _required_ports(view: FormView, kind: str) -> tuple[int, ...]:
 
 
 def _pool(view: FormView, cells: int) -> list[Line]:
-    """Shows a warning about a pool that overlaps networks of the machine."""
-    what = overlapped(view)
-    if not what:
+    """Renders a warning if an address pool overlaps one of the machine's networks."""
+    overlap = overlapped(view)
+    if not overlap:
         return []
-    text = f"It contains {what}: an overlay network may take its addresses and cut this machine off."
+    text = f"It contains {overlap}: an overlay network may reuse its addresses and cut this machine off."
     free = listing(free_pools(view), 3)
     offer = view.ctx.keys.get("form.offer", "^o")
     rows = wrapped(text, cells, indent=2)
-    rows += wrapped(f"Free: {free}. {offer} at the field takes the first.", cells, indent=2) if free else []
+    rows += wrapped(f"Free: {free}. Press {offer} in the field to use the first.", cells, indent=2) if free else []
     return [caution("address pool"), *rows, BLANK]
 
 
@@ -311,9 +312,9 @@ def _next_steps(cells: int) -> list[Line]:
         *(
             cut_line(line((key, "strong bold"), (f" in {text}", "muted")), cells)
             for key, text in (
-                ("n", "Nodes joins machines over SSH"),
-                ("n", "Networks creates an overlay network"),
-                ("n", "Services creates a service"),
+                ("n", "Nodes: join machines over SSH"),
+                ("n", "Networks: create an overlay network"),
+                ("n", "Services: create a service"),
             )
         ),
     ]
@@ -323,7 +324,7 @@ def _existing_containers(view: FormView, cells: int) -> list[Line]:
     containers = sorted(view.snapshot.containers.values(), key=lambda box: (box.state != "running", box.name))
     if not containers:
         return []
-    out: list[Line] = [heading("Containers here", quiet("plain engine"), cells)]
+    out: list[Line] = [heading("Containers here", quiet("standalone"), cells)]
     for container in containers[:_MAX_CONTAINERS]:
         up = container.state == "running"
         mark = (f"{sym('ok' if up else 'ended')} ", "ok" if up else "muted")

@@ -39,7 +39,7 @@ FIELDS = MappingProxyType(
         ),
         "listen-addr": FieldSpec(
             "Listen address",
-            "The address on which this manager accepts connections of nodes.",
+            "The address on which this manager accepts connections from nodes.",
             verdict=facts.listen_verdict,
             suggest=facts.listen_list,
         ),
@@ -65,14 +65,13 @@ FIELDS = MappingProxyType(
             "Subnet size", "Prefix length of these subnets: 24 has about 250 addresses.", verdict=facts.size_verdict
         ),
         "availability": FieldSpec(
-            about="active takes tasks, pause takes no new ones, drain takes none.", verdict=facts.availability_verdict
+            about="active accepts tasks, pause accepts no new ones, drain runs none.",
+            verdict=facts.availability_verdict,
         ),
         "autolock": FieldSpec(
             about="A restarted manager stays locked until it gets the unlock key.", verdict=facts.autolock_verdict
         ),
-        "force-new-cluster": FieldSpec(
-            about="Only after a loss of the quorum: makes a new swarm from the state of this node."
-        ),
+        "force-new-cluster": FieldSpec(about="Only after losing quorum: creates a new swarm from this node's state."),
     }
 )
 
@@ -82,7 +81,7 @@ _OUTSIDE = "192.0.2.1"
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads the interfaces, routes and ports of the engine's machine."""
+    """Fetches the interfaces, routes and ports of the engine's host."""
     routes = await cluster.routes.fetch(force=True)
     node_id = cluster.snapshot.node_id
     host_facts = await _facts(cluster)
@@ -101,7 +100,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
 
 
 async def _facts(cluster: Cluster) -> Facts | None:
-    """Returns facts about the machine; ``None`` if commands cannot be run there."""
+    """Collects system information from the engine's host. Returns ``None`` if commands cannot be run there."""
     if cluster.nodes is None:
         return None
     try:

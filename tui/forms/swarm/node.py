@@ -30,39 +30,38 @@ from tui.text.span import BLANK, Line, line
 LABEL = Flag("label", types.LABEL, "Label of the node (key=value)", Section.LABELS, repeatable=True)
 
 
-def saved_of(node: Node) -> dict[str, tuple[str, ...]]:
-    """Returns the field values of a node."""
+def field_values(node: Node) -> dict[str, tuple[str, ...]]:
+    """Returns a node's current settings as form field values."""
     labels = tuple(f"{key}={value}" for key, value in sorted(node.labels.items()))
     values = {"NODE": (node.name,), "availability": (node.availability,), "role": (node.role,)}
     return {**values, **({"label": labels} if labels else {})}
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads the node from the snapshot."""
+    """Loads the node's current values from the snapshot."""
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None:
-        return Gathered(problem="There is no node under the cursor.")
+        return Gathered(problem="No node is selected.")
     note = "Engine labels are separate: they are set in daemon.json."
-    return Gathered(original=Original(node.name, saved_of(node), node, node.version, note))
+    return Gathered(original=Original(node.name, field_values(node), node, node.version, note))
 
 
 def node_of(view: FormView) -> Node | None:
-    """Finds the edited node."""
+    """Returns the node being edited."""
     base = view.original.base if view.original is not None else None
     return base if isinstance(base, Node) else None
 
 
 def labels(values: Values) -> dict[str, str]:
-    """Returns the labels by key."""
     pairs = (text.partition("=") for text in values.get("label", ()))
     return {key: value for key, _, value in pairs if key}
 
 
 def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the ``node update`` for the changed fields."""
+    """Builds a ``docker node update`` request that contains only the changed fields."""
     node = node_of(view)
     if node is None or view.original is None:
-        return (FlagError("The node is still being read."),)
+        return (FlagError("The node is still loading."),)
     before, after = labels(view.original.values), labels(view.values)
     changed: dict[str, tuple[str, ...]] = {}
     for name in ("availability", "role"):
@@ -76,7 +75,7 @@ def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
 
 
 def _to_flags(values: Values) -> Values:
-    """Turns the labels into ``--label-add``, so that each is validated."""
+    """Maps the ``label`` field to ``--label-add``, so that each label is validated."""
     return {**{name: texts for name, texts in values.items() if name != "label"}, "label-add": values.get("label", ())}
 
 
@@ -91,7 +90,7 @@ def _label_list(view: FormView, typed: str) -> Sequence[Candidate]:
             constraint = parse_constraint(text)
             if constraint is not None and constraint.key.startswith("node.labels.") and constraint.equal:
                 sources[f"{constraint.key.removeprefix('node.labels.')}={constraint.value}"] = (
-                    f"{service.name} asks for it"
+                    f"required by {service.name}"
                 )
     current = labels(view.values)
     return tuple(
@@ -102,7 +101,9 @@ def _label_list(view: FormView, typed: str) -> Sequence[Candidate]:
 
 
 def fits(view: FormView) -> tuple[list[str], list[str]]:
-    """Returns (services that the new labels admit, services that they exclude)."""
+    """Returns the names of the services that the edited node labels newly allow on the node, and the names of those
+    that they newly exclude.
+    """
     node = node_of(view)
     if node is None or view.original is None:
         return [], []
@@ -127,20 +128,20 @@ def _fits(constraints: Sequence[str], node: Node, node_labels: dict[str, str]) -
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Draws the side panel: effects on tasks and managers."""
+    """Renders the side panel: how the edit affects service placement, the manager quorum and running tasks."""
     node = node_of(view)
     if node is None:
-        return [quiet("reading the node")]
-    out: list[Line] = [heading("Constraints on labels", quiet(""), cells)]
+        return [quiet("loading the node")]
+    out: list[Line] = [heading("Label constraints", quiet(""), cells)]
     admitted, excluded = fits(view)
     if not admitted and not excluded:
         out.append(quiet("no service is affected"))
-    for names, word, style in ((admitted, "may run here", good), (excluded, "must leave it", caution)):
+    for names, word, style in ((admitted, "may run here", good), (excluded, "must move", caution)):
         if names:
             out += [style(f"{plural(len(names), 'service')} {word}"), *wrapped(listing(names, 6), cells, indent=2)]
     out += [BLANK, *_role(view, node, cells), *_availability(view, node, cells)]
     if node.labels:
-        out += [BLANK, heading("Labels now", quiet(""), cells)]
+        out += [BLANK, heading("Current labels", quiet(""), cells)]
         out += [quiet(f"{key}={value}") for key, value in sorted(node.labels.items())]
     return out
 
@@ -160,10 +161,10 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
         return []
     moved = [one for one in drain([node], view.snapshot).moved if not one.stop_only]
     if not moved:
-        return [(("Drained", "strong bold"),), quiet("nothing runs here that would move")]
+        return [(("Drained", "strong bold"),), quiet("no tasks to move")]
     out: list[Line] = [heading("Drained", quiet(plural(sum(len(one.tasks) for one in moved), "task")), cells)]
     for move in moved[:8]:
-        to = listing(move.destinations, 2) or move.pending_reason or "no other node fits"
+        to = listing(move.destinations, 2) or move.pending_reason or "no suitable node"
         style = "" if move.destinations else "err"
         out.append(cut_line(line(*fit(((move.service.name, style),), 18, cut="m"), (f" {to}", "muted")), cells))
         if move.volumes:
@@ -174,14 +175,14 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
 def _label_verdict(view: FormView) -> Line | None:
     admitted, excluded = fits(view)
     if excluded:
-        return caution(f"{plural(len(excluded), 'service')} must leave")
+        return caution(f"{plural(len(excluded), 'service')} must move")
     return good(f"{plural(len(admitted), 'service')} may run here") if admitted else None
 
 
 def fill(view: FormView, request: Request) -> Values | str:
-    """Returns the field values after a pasted ``node update``."""
+    """Returns the field values after applying a pasted ``node update`` command, or an error message."""
     if view.original is None or not isinstance(request, NodeUpdate):
-        return "The node is still being read."
+        return "The node is still loading."
     values: dict[str, tuple[str, ...]] = {name: tuple(texts) for name, texts in view.original.values.items()}
     node_labels = labels(values)
     for text in request.options.values("label-add"):
@@ -197,19 +198,18 @@ def fill(view: FormView, request: Request) -> Values | str:
 
 
 def key_of(request: Request, snapshot: Snapshot) -> Key | None:
-    """Finds the node that a line names."""
     node = find_node(snapshot, request.name) if isinstance(request, NodeUpdate) else None
     return node.key if node is not None else None
 
 
 def rebase(view: FormView, spec: Any, version: int) -> Original:
-    """Reads the same node again."""
+    """Returns the node's current state as the new baseline for the edit."""
     node = node_of(view)
     original = view.original
     assert node is not None
     assert original is not None
     now = view.snapshot.nodes.get(node.id, node)
-    return Original(original.name, saved_of(now), now, version, original.note)
+    return Original(original.name, field_values(now), now, version, original.note)
 
 
 SPEC = FormSpec(
@@ -228,8 +228,8 @@ SPEC = FormSpec(
                 verdict=_label_verdict,
                 suggest=_label_list,
             ),
-            "availability": FieldSpec(about="active takes tasks, pause takes no new ones, drain moves all away."),
-            "role": FieldSpec(about="Managers decide by majority, so an odd number of them is best."),
+            "availability": FieldSpec(about="active accepts tasks, pause accepts no new ones, drain moves all away."),
+            "role": FieldSpec(about="Managers need a quorum, so an odd number of them is best."),
         }
     ),
     hidden=frozenset({"label-add", "label-rm"}),

@@ -29,8 +29,8 @@ from tui.text.span import BLANK, Line
 _SECOND = 10**9
 
 
-def saved_of(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
-    """Returns the field values of a swarm's spec."""
+def field_values(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
+    """Converts a swarm spec to form field values."""
     values: dict[str, str] = {}
     for name, path in (
         ("task-history-limit", ("Orchestration", "TaskHistoryRetentionLimit")),
@@ -53,21 +53,21 @@ def saved_of(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
 
 
 async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    """Reads the current settings."""
+    """Fetches the swarm's current settings."""
     swarm = as_object(await cluster.engine.call("GET", "/swarm"))
     spec = swarm.get("Spec")
     if not isinstance(spec, dict):
-        return Gathered(problem="The engine's answer contains no swarm.")
+        return Gathered(problem="The engine's response contains no swarm.")
     version = int(nested(swarm, "Version", "Index") or 0)
     note = "Address pools and ports cannot be changed after docker swarm init."
-    return Gathered(original=Original("the swarm", saved_of(spec), spec, version, note))
+    return Gathered(original=Original("the swarm", field_values(spec), spec, version, note))
 
 
 def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
-    """Builds the ``swarm update`` for the changed settings."""
+    """Builds a ``docker swarm update`` request that contains only the changed settings."""
     original = view.original
     if original is None:
-        return (FlagError("The settings are still being read."),)
+        return (FlagError("The settings are still loading."),)
     changed: dict[str, tuple[str, ...]] = {}
     for flag in SwarmUpdate.flags.values():
         before, after = tuple(original.values.get(flag.name, ())), tuple(request.options.values(flag.name))
@@ -102,7 +102,7 @@ def _done(view: FormView, outcome: Outcome) -> Location:
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
-    """Draws the side panel: fixed settings and effects."""
+    """Renders the side panel: the settings that cannot be changed, and the effects of the update."""
     swarm, nodes = view.snapshot.swarm, view.snapshot.nodes
     out: list[Line] = [heading("This swarm", quiet(plural(len(nodes), "node")), cells)]
     if swarm is not None:
@@ -110,8 +110,8 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
         out.append(quiet(f"data path port {swarm.data_path_port or 4789}/udp"))
     texts = (
         "None of these settings restarts a task.",
-        "A longer task history costs memory on the managers; a shorter one forgets why tasks failed.",
-        "A lost node is noticed after three heartbeats.",
+        "A longer task history costs memory on the managers; a shorter one loses the record of why tasks failed.",
+        "A lost node is detected after three missed heartbeats.",
         "Certificates are renewed automatically at about half of their validity.",
     )
     out.append(BLANK)

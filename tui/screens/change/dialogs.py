@@ -22,7 +22,7 @@ from tui.screens.protocol import ScreenUi
 
 
 def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str = "") -> None:
-    """Opens the prompt or dialog that completes a change to ``keys``.
+    """Opens the prompt or dialog named ``what``, such as ``scale``, for the objects in ``keys``.
 
     ``label`` is the label filter for a prune, the file to write, or the name of a custom command.
     """
@@ -71,11 +71,11 @@ def open_prompt(screen: ScreenUi, what: str, keys: tuple[Key, ...], label: str =
 
 
 def disconnect(screen: ScreenUi, network_key: Key, holder: Key) -> None:
-    """Disconnects a container, or forces a stale endpoint off a network, after a one-line confirmation."""
+    """Asks for inline confirmation, then disconnects a container or force-removes a stale endpoint from a network."""
     snapshot, holder_id = screen.ctx.snapshot, holder.id
     network = snapshot.networks.get(network_key.id)
     if network is None:
-        screen.show_message("The network is gone.", bad=True)
+        screen.show_message("The network no longer exists.", bad=True)
         return
     network_name = name_of(network, snapshot)
     container = snapshot.containers.get(holder_id)
@@ -86,7 +86,7 @@ def disconnect(screen: ScreenUi, network_key: Key, holder: Key) -> None:
         name = holder_id.rpartition("/")[2]
         end = next((e for e in network.endpoints if name in (e.endpoint_id, e.name, e.container_id)), None)
         if end is None:
-            screen.show_message("The endpoint is gone.", bad=True)
+            screen.show_message("The endpoint no longer exists.", bad=True)
             return
         # Its container no longer exists, so the engine removes the endpoint only with --force.
         line = command_line("docker network disconnect --force", network_name, end.name or end.container_id)

@@ -20,11 +20,14 @@ _CONTEXT_LINES = 5
 
 
 class FileErrorDialog(Dialog):
-    """Shown before anything is sent. ``retry`` plans the same change again."""
+    """Shows a Compose file error found during planning, before any request is sent.
+
+    ``retry`` plans the change again.
+    """
 
     docked = False
     tone = "err"
-    confirm_act, confirm_label = "again", "reads it again"
+    confirm_act, confirm_label = "again", "reload"
 
     def __init__(self, screen: ScreenUi, error: FlagError, file: FilePosition, retry: Callable[[], None]) -> None:
         super().__init__()
@@ -47,10 +50,10 @@ class FileErrorDialog(Dialog):
             rows.append(cut_line(row, cells))
             if is_error:
                 rows += self._error_rows(cells)
-        return [BLANK, *rows, BLANK, (("The file  ", "muted"), (self._file.path, ""))]
+        return [BLANK, *rows, BLANK, (("File  ", "muted"), (self._file.path, ""))]
 
     def _error_rows(self, cells: int) -> list[Line]:
-        """Returns the error and the suggested fix."""
+        """Renders the error message and the suggested fix, shown below the offending line of the Compose file."""
         texts = [(row, "err") for row in wrap(self._error.message, cells - 8, limit=4)]
         texts += [(row, "") for row in wrap(self._error.instead, cells - 8, limit=2) if row]
         return [line((f"      {sym('fail')} " if n == 0 else "        ", "err"), text) for n, text in enumerate(texts)]
@@ -59,12 +62,12 @@ class FileErrorDialog(Dialog):
         may_edit = self._file.path != "-"
         return (
             Button("Close", "cancel"),
-            *((Button("Edit the file", "edit"),) if may_edit else ()),
-            Button("Read again", "again"),
+            *((Button("Edit file", "edit"),) if may_edit else ()),
+            Button("Reload", "again"),
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "closes"), ("tab", "moves"), ("e", "edits the file"), ("↑↓", "scroll"))
+        return (("esc", "close"), ("tab", "next"), ("e", "edit file"), ("↑↓", "scroll"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key not in ("e", "r") or (key == "e" and self._file.path == "-"):

@@ -1,4 +1,4 @@
-"""Plans, confirms, sends and reports changes from keys, ``:`` lines and forms."""
+"""Plans, confirms, sends and reports cluster changes started by a key, the ``:`` command line or a form."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from backends.api import Interest, Json
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
 from backends.change.plan import ConfirmationLevel, Plan
-from backends.change.plan_summary import Together
-from backends.change.request import Request, Several
+from backends.change.plan_summary import AtomicSequence
+from backends.change.request import Request, RequestSequence
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.changer import Changer, Prepared
 from backends.change.run.journal import Ending, Journal
@@ -43,20 +43,23 @@ _MAX_INLINE_LINES = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeCallbacks:
-    """A form's callbacks for its change. Apart from ``ended``, at most one is called, once."""
+    """Callbacks that tell a form what happened to the cluster change that it submitted.
+
+    At most one callback is called, once. The exception is ``ended``, which may follow ``done``.
+    """
 
     refused: Callable[[str, str, str], None] | None = None
-    """Called if planning or the engine rejects the change, or there is no response.
+    """Called if planning or the engine rejects the change, or if the engine does not respond.
 
     Receives the message, the flag or upper-case argument name, and the engine's original error; the last two may be
-    empty. Without it, the error reopens the ``:`` line or appears as a toast.
+    empty. If this callback is unset, the error reopens the ``:`` line or appears as a toast.
     """
     done: Callable[[Outcome], None] | None = None
     """Called when the engine accepts the change, which may still be converging."""
     conflict: Callable[[Outcome], None] | None = None
-    """Called if a concurrent change conflicts and nothing was sent; see ``Outcome.retry``.
+    """Called if the change was not sent because it conflicts with a concurrent change; see ``Outcome.retry``.
 
-    Without it, the two changes are merged and planned again.
+    If this callback is unset, the two changes are merged and planned again.
     """
     cancelled: Callable[[], None] | None = None
     """Called if the plan is not confirmed."""
@@ -66,29 +69,31 @@ class ChangeCallbacks:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Change:
-    """A change in progress."""
+    """A cluster change that the user has requested, with the context needed to plan it and report its result."""
 
     request: Request
     targets: tuple[Key, ...] = ()
     title: str = ""
     read: Json = None
     typed: str = ""
-    """The ``:`` line, reopened if the change is rejected."""
+    """The text typed in the ``:`` command line, which is reopened with this text if the change is rejected."""
     then: str = ""
-    """Follow-up commands on the same line, planned once the engine accepts this one."""
+    """Further commands entered together with this change's command. They are planned once the engine accepts this
+    change.
+    """
     dry: bool = False
     merged: Compiled | None = None
-    """``Outcome.retry`` of a conflict, used instead of the request."""
+    """After a conflict, the merged change from ``Outcome.retry``, which replaces the original request."""
     left_out: str = ""
-    """Message naming the marked rows that are skipped."""
+    """Message naming the rows that the user marked but that this change skips."""
     on: ChangeCallbacks = ChangeCallbacks()
 
 
 class ChangeFlow:
-    """Runs the changes of one session on the main screen."""
+    """Takes each cluster change that the user requests through planning, confirmation, sending and reporting."""
 
     def __init__(self, screen: ScreenUi, underway: ActiveChanges) -> None:
-        """``underway`` outlives the session."""
+        """``underway`` tracks unfinished changes across sessions, so they survive a switch of Docker context."""
         self._screen, self._underway = screen, underway
         self._session = session = screen.session
         journal = Journal(session.journal, self._without_journal)
@@ -97,10 +102,12 @@ class ChangeFlow:
         self._planning: list[_Change] = []
         self._sent: list[SentChange] = []
         self._unjournaled_task: asyncio.Task[object] | None = None
-        """The task that the user allowed to continue without the journal, so that they are asked only once."""
+        """The asyncio task whose change the user agreed to send without a journal entry; stored so that the user is
+        asked only once.
+        """
 
     def lines(self, lines: Sequence[str], targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
-        """Runs Docker command lines with a single confirmation.
+        """Runs docker command lines, such as ``docker service scale web=3``, with a single confirmation for all.
 
         If a line has several commands, the rest run once the engine has accepted the first.
         """
@@ -114,7 +121,7 @@ class ChangeFlow:
                 self._screen.prompts.reopen(typed, format_error(request[0]))
                 return
             requests.append(request)
-        combined = requests[0] if len(requests) == 1 else Several(parts=tuple(requests))
+        combined = requests[0] if len(requests) == 1 else RequestSequence(parts=tuple(requests))
         self._start(_Change(request=combined, targets=tuple(targets), typed=typed, then="\n".join(rest), dry=dry))
 
     def request(
@@ -127,12 +134,12 @@ class ChangeFlow:
         read: Json = None,
         on: ChangeCallbacks | None = None,
     ) -> None:
-        """Starts a change and returns at once.
+        """Starts a change and returns immediately.
 
-        ``targets`` are the objects it is meant for: it is rejected if its names now refer to other objects. Pass none
-        if the user typed the name. ``title`` overrides the plan's title. ``node`` is the ID of the node whose engine
-        runs a node-local change. ``read`` is the spec that a form started from; if that has changed since, it is a
-        conflict.
+        ``targets`` are the objects that the user selected: the change is rejected if the names in ``request`` now refer
+        to other objects. Pass no targets if the user typed the name. ``title`` overrides the plan's title. ``node`` is
+        the ID of the node whose engine runs a node-local change. ``read`` is the spec that a form loaded; a conflict is
+        reported if the spec has changed since.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
@@ -147,7 +154,6 @@ class ChangeFlow:
         self._screen.start_task(self._run(change), change.title or "change")
 
     async def _run(self, change: _Change) -> None:
-        """Plans, confirms and sends a change."""
         if change in self._planning:
             return  # its key was pressed twice
         self._planning.append(change)
@@ -161,7 +167,10 @@ class ChangeFlow:
     # Planning
 
     async def _plan(self, change: _Change) -> Batch | None:
-        """Plans a change against the engine. Returns ``None`` if there is nothing further to do."""
+        """Works out a change's API requests and effects, and returns them for confirmation.
+
+        Returns ``None``, after informing the user, if the change is invalid, cancelled, a dry run, or has no effect.
+        """
         screen = self._screen
         try:
             if not change.dry:
@@ -200,16 +209,16 @@ class ChangeFlow:
             if batch.whole.compiled.ignored:
                 screen.toast.add(" ".join((f"{plan.title}:", *plan.all_warnings)), "warn")
         else:
-            self._refused(f"{plan.title}: dnet-tui do -- {plan.redacted_command} prints it.", change)
+            self._refused(f"{plan.title}: to print it, run dnet-tui do -- {plan.redacted_command}", change)
         return None
 
     async def _prepare(self, change: _Change) -> Batch | tuple[FlagError, ...]:
         request = change.request
         if isinstance(request, Recovery):
             return await prepare_recovery(self.changer, request)
-        if isinstance(request, Together):
+        if isinstance(request, AtomicSequence):
             return await prepare_together(self.changer, request, expected=change.targets)
-        if isinstance(request, Several):
+        if isinstance(request, RequestSequence):
             batch = await prepare_all(self.changer, request.parts, expected=change.targets)
             return replace(batch, whole=_with_left_out(batch.whole, change)) if isinstance(batch, Batch) else batch
         changer = self.changer
@@ -229,7 +238,7 @@ class ChangeFlow:
     # Confirmation
 
     async def _confirm(self, batch: Batch, change: _Change) -> bool:
-        """Asks for the level of confirmation that the plan requires."""
+        """Asks the user to confirm a change if its plan requires that. Returns whether to send the change."""
         screen, whole = self._screen, batch.whole
 
         def question(answer: Callable[[bool], None]) -> Prompt | Dialog:
@@ -262,17 +271,22 @@ class ChangeFlow:
     # Sending
 
     async def _send(self, batch: Batch, change: _Change) -> None:
-        """Sends a change once and follows it to completion."""
+        """Sends a change's API requests, without retrying, and monitors the cluster until the change completes."""
         screen, plan, several = self._screen, batch.whole.plan, len(batch.parts) > 1
         on_done = change.on.done
         # Without a confirmation, the user has not seen the plan's warnings yet.
         unseen = plan.all_warnings if plan.verdict is ConfirmationLevel.DO else ()
         seen = {*plan.all_warnings} - {*unseen}
+        warned: list[str] = []
 
         def warn(outcome: Outcome) -> None:
-            """Shows warnings immediately; at the end of the change, the toast would cover what the user does next."""
+            """Shows the change's warnings that the user has not seen yet.
+
+            They are shown immediately, since a toast at the end of the change would interrupt the user's next task.
+            """
             if new := [text for text in dict.fromkeys((*unseen, *outcome.warnings)) if text not in seen]:
                 seen.update(new)
+                warned.extend(new)
                 screen.toast.add(" ".join((f"{plan.title}:", *new)), "warn")
 
         def on_accepted(outcome: Outcome, goals: Sequence[Goal]) -> None:
@@ -289,7 +303,7 @@ class ChangeFlow:
             if change.then and screen.session is self._session:
                 screen.change(change.then, targets=(), typed=change.then)
             elif change.then:
-                screen.show_message(f"Another engine is shown{_skipped_commands(change.then, ': ')}.", bad=True)
+                screen.show_message(f"The context was switched{_skipped_commands(change.then, ': ')}.", bad=True)
 
         def on_followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
             sent.goals = (*sent.goals, *goals)
@@ -335,10 +349,10 @@ class ChangeFlow:
                 self._report(end, change)
                 if end.ok and change.on.ended is not None:
                     change.on.ended()
-                if end.outcome.lost is not None:
+                if end.outcome.unanswered_call is not None:
                     on_done = None  # the form has already been told that the outcome is unknown
                     result = await changer.recheck(prepared, end.outcome, on_status, on_accepted=on_accepted)
-                    self._report_recheck(plan, result)
+                    self._report_recheck(plan, result, warned)
             except ReadOnly as error:
                 self._refused(str(error), change)
             except OSError as error:
@@ -348,7 +362,7 @@ class ChangeFlow:
 
     @contextlib.contextmanager
     def in_flight(self, title: str) -> Iterator[SentChange]:
-        """Tracks a change while it is sent and followed, so that quitting asks for confirmation."""
+        """Registers a change as in progress for the duration of the block, so that quitting asks for confirmation."""
         change = SentChange(title, asyncio.current_task())
         self._sent.append(change)
         self._underway.sent.append(change)
@@ -359,7 +373,7 @@ class ChangeFlow:
             self._underway.sent.remove(change)
 
     def with_goals(self, interest: Interest) -> Interest:
-        """Extends a page's interest with the data needed to track running changes."""
+        """Extends ``interest``, the cluster data to keep up to date, so that sent changes can be monitored."""
         need = interest_for([goal for change in self._sent for goal in change.goals])
         return replace(interest, kinds=interest.kinds | need.kinds, services=interest.services | need.services)
 
@@ -368,12 +382,12 @@ class ChangeFlow:
         task = asyncio.current_task()
         if task is self._unjournaled_task:
             return True
-        messages = (str(error), "Nothing was sent yet. It can still be sent, without an entry in the journal.")
+        messages = (str(error), "Nothing has been sent yet. You can send the change without a journal entry.")
         waiting = [change for change in self._sent if change.task is task]
         for change in waiting:
             change.awaiting_answer = True
         try:
-            sends = await YesNo.ask(self._screen, "Go on without the journal?", messages, "sends it")
+            sends = await YesNo.ask(self._screen, "Continue without the journal?", messages, "send")
         finally:
             for change in waiting:
                 change.awaiting_answer = False
@@ -383,7 +397,7 @@ class ChangeFlow:
     # Reporting
 
     def _refused(self, text: str, change: _Change, flag: str = "", original: str = "") -> None:
-        """Returns the error to the form or the ``:`` line. For a change started by a key, shows a toast."""
+        """Shows why a change was rejected: in the form or ``:`` command line that started it, otherwise as a toast."""
         self._screen.hint("")
         if change.on.refused is not None:
             change.on.refused(text, flag, original)
@@ -405,18 +419,22 @@ class ChangeFlow:
         else:
             self._screen.show_message(end.message)
 
-    def _report_recheck(self, plan: Plan, end: ChangeResult | None) -> None:
-        """Reports a change whose response was lost and that was checked again after reconnecting."""
+    def _report_recheck(self, plan: Plan, end: ChangeResult | None, warnings: Sequence[str]) -> None:
+        """Reports whether a change was applied after all, when the engine's response to it had been lost."""
         if end is None:
             self._screen.show_message(f"{plan.title}: its outcome is still unknown. It was not sent again.", bad=True)
         elif end.ok:
-            # Replaces the "outcome unknown" message, which stays until a key is pressed.
-            self._screen.toast.show_message(f"{end.message}: it did happen.", "ok")
+            # Replaces the "outcome unknown" message, which stays until a key is pressed, so it repeats the warnings.
+            text = " ".join((f"{end.message}: the change was applied after all.", *warnings))
+            self._screen.toast.show_message(text, "warn" if warnings else "ok")
         else:
             self._screen.show_message(end.text, bad=True)
 
     def _conflict(self, outcome: Outcome, change: _Change) -> None:
-        """Handles a conflict with a concurrent change; nothing was sent."""
+        """Handles a change that was not sent because someone else modified the same object.
+
+        Calls the form's ``conflict`` callback, or offers to merge both changes if that is possible.
+        """
         if change.on.conflict is not None:
             change.on.conflict(outcome)
         elif outcome.retry is None:
@@ -424,7 +442,7 @@ class ChangeFlow:
         else:
             self._screen.show_message(outcome.message, bad=True)
             both, on = outcome.retry, ChangeCallbacks(done=change.on.done)
-            self._start(_Change(request=both.request, merged=both, title="Both changes together", on=on))
+            self._start(_Change(request=both.request, merged=both, title="Merge both changes", on=on))
 
 
 def _is_long(plan: Plan) -> bool:
@@ -433,29 +451,29 @@ def _is_long(plan: Plan) -> bool:
     return (
         moves
         or bool(plan.services)
-        or isinstance(plan.request, Several)
+        or isinstance(plan.request, RequestSequence)
         or len(plan.lines) + len(plan.all_warnings) > _MAX_INLINE_LINES
     )
 
 
 def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
-    """Returns a conflict if the spec has changed since the form read it, otherwise ``None``."""
+    """Returns a conflict outcome if the target object's spec differs from ``read``, the spec that the form loaded."""
     targets = prepared.compiled.targets
     if not isinstance(read, dict) or not targets or targets[0].before == read:
         return None
-    message = f"{targets[0].name or targets[0].kind} was changed by somebody else meanwhile."
+    message = f"{targets[0].name or targets[0].kind} was changed by someone else in the meantime."
     return Outcome(prepared.plan.request, OutcomeState.CONFLICT, message, retry=prepared.compiled)
 
 
 def _with_left_out(prepared: Prepared, change: _Change) -> Prepared:
-    """Prepends the note about skipped marked rows to the plan."""
+    """Adds a warning to the plan that names the rows that the user marked but that the change skips."""
     if not change.left_out:
         return prepared
     return replace(prepared, plan=replace(prepared.plan, cautions=(change.left_out, *prepared.plan.cautions)))
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
-    """Returns a clause that counts the follow-up commands that were not run."""
+    """Returns text such as ``2 more commands were not run`` for the command lines in ``then``; empty if none."""
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1
-    return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not begun" if count else ""
+    return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not run" if count else ""

@@ -1,4 +1,4 @@
-"""``a``: dialog that connects a container to a network, with fields on the left and a preview on the right."""
+"""Dialog that connects a container to a network (key ``a``), with fields on the left and a preview on the right."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _SPACIOUS_HEIGHT = 40
 
 
 class ConnectDialog(Dialog):
-    """Connects a container to a network; can be opened from either."""
+    """Dialog for ``docker network connect``. It can be opened from a container or from a network."""
 
     docked = False
     width = 122
@@ -46,9 +46,9 @@ class ConnectDialog(Dialog):
     def __init__(
         self, screen: ScreenUi, key: Key, form: Form | None = None, taken: Sequence[tuple[str, str]] = ()
     ) -> None:
-        """``form`` is a rejected form to show again as it was filled in.
+        """``form`` is a rejected form to reopen with its values.
 
-        ``taken`` holds the (network ID, address) pairs that the engine reported as in use by an unknown owner.
+        ``taken`` lists the (network ID, address) pairs that the engine reported as in use by an unknown owner.
         """
         super().__init__()
         self._screen, self._key = screen, key
@@ -68,8 +68,8 @@ class ConnectDialog(Dialog):
         screen, key = self._screen, self._key
         snapshot = screen.ctx.snapshot
         container = key.kind is Kind.CONTAINER
-        spec = spec_for(key.kind, f"it was chosen in the list: esc, and a on another {key.kind.value}")
-        form = new_form(spec, screen.ctx, screen.cluster.engine, screen.keymap.own)
+        spec = spec_for(key.kind, f"selected in the list; to change it, press esc, then a on another {key.kind.value}")
+        form = new_form(spec, screen.ctx, screen.cluster.engine, screen.keymap.mode_keys)
         if container and key.id in snapshot.containers:
             form.fill({"CONTAINER": (container_text(snapshot.containers[key.id], snapshot),)}, undo=False)
         elif key.id in snapshot.networks:
@@ -79,7 +79,7 @@ class ConnectDialog(Dialog):
         return form
 
     async def _load_endpoints(self) -> None:
-        """Queries every node for its network endpoints. Until then, the cached lists are used."""
+        """Queries every node for its network endpoints and updates the dialog, which shows cached data until then."""
         network = self._surveyed_network
         try:
             result = await survey(self._screen.cluster, network)
@@ -101,7 +101,7 @@ class ConnectDialog(Dialog):
             self._screen.dialog.redraw()
 
     def _follow(self, ctx: RenderContext) -> None:
-        """Gives the form the cluster as seen by the engine on the container's node."""
+        """Updates the form with the cluster state as seen by the engine on the container's node."""
         latest = self._survey.snapshot if self._survey is not None else ctx.snapshot
         snapshot = seen_from(latest, self._node_id)
         now = self._form.ctx.snapshot
@@ -111,7 +111,7 @@ class ConnectDialog(Dialog):
 
     @property
     def _node_id(self) -> str:
-        """The node whose engine makes the connection: the container's, or else the network's."""
+        """The node whose engine makes the connection: the container's node, falling back to the network's node."""
         snapshot = self._survey.snapshot if self._survey is not None else self._screen.ctx.snapshot
         if self._key.kind is Kind.CONTAINER:
             container = snapshot.containers.get(self._key.id)
@@ -147,7 +147,7 @@ class ConnectDialog(Dialog):
         beside = cells >= _SIDE_BY_SIDE_WIDTH
         room = cells - _PREVIEW_WIDTH - 4 if beside else cells
         top: list[Line] = [BLANK] if spacious else []
-        top.append((("One more interface, at once and without a restart.", ""),))
+        top.append((("Adds an interface immediately, without a restart.", ""),))
         left = [*field_rows(form, room, roomy=spacious).lines]
         if not spacious:
             left = [BLANK, *left, BLANK]
@@ -181,12 +181,12 @@ class ConnectDialog(Dialog):
         return row if line_width(row) <= cells else ((f"{key} more", "muted"),)
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the equivalent command and any error that blocks it."""
+        """Renders the bottom of the dialog: the equivalent docker command, and any error not tied to one field."""
         validation = self._form.validation
         text = validation.line or "docker network connect"
         suffix = self._remote_suffix
         rows = command_lines(text, cells - 10)[:2]
-        out = [line((f"{'equals' if n == 0 else '':<10}", "muted"), row) for n, row in enumerate(rows)]
+        out = [line((f"{'command' if n == 0 else '':<10}", "muted"), row) for n, row in enumerate(rows)]
         if suffix:
             out[-1] = line(out[-1], (f"   {suffix}", "muted"))
         general = [f.message for f in self._form.findings if not f.flag]
@@ -198,8 +198,8 @@ class ConnectDialog(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         key = self._form.keys.shown
-        pairs = ((key("form.next"), "next"), (key("form.enter"), "connects"), (key("form.values"), "suggestions"))
-        return (*pairs, (key("form.section"), "more"), ("esc", "cancels"))
+        pairs = ((key("form.next"), "next"), (key("form.enter"), "connect"), (key("form.values"), "suggestions"))
+        return (*pairs, (key("form.section"), "more"), ("esc", "cancel"))
 
     # Keys
 
@@ -221,7 +221,7 @@ class ConnectDialog(Dialog):
                 self._send()
             case "form.offer":
                 if not form.accept_offer():
-                    self._screen.hint("nothing is offered at this field")
+                    self._screen.hint("no suggestion for this field")
             case "form.error":
                 form.next_error()
             case "form.copy":
@@ -241,7 +241,7 @@ class ConnectDialog(Dialog):
         return True
 
     def _reload_if_network_changed(self) -> None:
-        """Loads the endpoints of a newly selected network, since only they show the addresses of load balancers."""
+        """Loads the endpoints of a newly selected network; they are the only source of load balancer addresses."""
         network = network_of(self._form.view)
         if network is not None and network.id != self._surveyed_network:
             self._surveyed_network = network.id
@@ -279,7 +279,7 @@ class ConnectDialog(Dialog):
         screen.dialog.close()
 
         def refused(message: str, flag: str, original: str) -> None:
-            form.refuse(message, flag, f"the engine: {original}" if original and original not in message else "")
+            form.refuse(message, flag, f"engine error: {original}" if original and original not in message else "")
             in_use = "already in use" in f"{message} {original}".lower()
             screen.prompts.offer(ConnectDialog(screen, key, form, taken if in_use else self._taken))
 
@@ -290,11 +290,15 @@ class ConnectDialog(Dialog):
 
 
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:
-    """Marks addresses that the engine rejected as in use, usually by a load balancer on an unreachable node."""
+    """Returns a copy of the snapshot in which the ``taken`` (network ID, address) pairs count as used.
+
+    The engine has rejected these addresses as in use, although the snapshot shows no endpoint for them. The usual owner
+    is a load balancer on an unreachable node.
+    """
     networks = dict(snapshot.networks)
     for network_id, address in taken:
         network = networks.get(network_id)
         if network is not None:
-            end = Endpoint(container_id="", name="somebody that is not seen from here", ipv4=address)
+            end = Endpoint(container_id="", name="an unknown endpoint", ipv4=address)
             networks[network_id] = changed(network, endpoints=(*network.endpoints, end))
     return replace(snapshot, networks=MappingProxyType(networks)) if taken else snapshot

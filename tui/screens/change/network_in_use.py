@@ -1,4 +1,7 @@
-"""Dialog for removing a network that is in use: its users, a key to disconnect each, and the engine's error."""
+"""Dialog shown when a network to be removed is still in use.
+
+Lists the objects that use the network, each with a key to disconnect it, and the engine's error.
+"""
 
 from __future__ import annotations
 
@@ -29,11 +32,11 @@ from tui.text.span import Line
 
 
 async def remove(screen: ScreenUi, key: Key) -> None:
-    """Handles ``^d`` on a network: plans the removal if it is unused, otherwise lists its users."""
+    """Starts removing a network if it is unused; otherwise opens a dialog that lists the objects that use it."""
     snapshot = screen.ctx.snapshot
     network = snapshot.networks.get(key.id)
     if network is None:
-        screen.show_message("The network is gone.", bad=True)
+        screen.show_message("The network no longer exists.", bad=True)
         return
     screen.hint("checking what uses it")
     try:
@@ -43,12 +46,12 @@ async def remove(screen: ScreenUi, key: Key) -> None:
         return
     screen.hint("")
     current = result.snapshot.networks.get(key.id, network)
-    held = [
+    blockers = [
         h
         for h in network_users(current, result.snapshot)
         if h.kind not in (UsageKind.TASK, UsageKind.BALANCER, UsageKind.STOPPED)
     ]
-    if held:
+    if blockers:
         screen.prompts.offer(NetworkInUseDialog(screen, current, result))
         return
     request = NetworkRemove(names=(name_of(current, result.snapshot),))
@@ -60,7 +63,10 @@ async def remove(screen: ScreenUi, key: Key) -> None:
 
 
 async def recheck_users(screen: ScreenUi, network: Network, original: str) -> None:
-    """Looks up the network's users again after the engine rejected the removal, keeping the original error."""
+    """After the engine refused to remove a network, reloads the objects that use it and lists them in a dialog.
+
+    ``original`` is the engine's error message.
+    """
     try:
         result = await survey(screen.cluster, network.id)
     except BackendError as error:
@@ -68,18 +74,20 @@ async def recheck_users(screen: ScreenUi, network: Network, original: str) -> No
         return
     current = result.snapshot.networks.get(network.id)
     if current is None:
-        screen.show_message(f"{network.name} has been removed meanwhile.")
+        screen.show_message(f"{network.name} has already been removed.")
         return
     screen.prompts.offer(NetworkInUseDialog(screen, current, result, original))
 
 
 class NetworkInUseDialog(Dialog):
-    """Lists a network's users. Close is the default; a number disconnects one user after its own confirmation."""
+    """Lists the objects that use a network. Close is the default button. A digit key disconnects the corresponding
+    object, after confirmation.
+    """
 
     docked = False
     width = 122
     tone = "err"
-    confirm_label = "lets go"
+    confirm_label = "disconnect"
 
     def __init__(self, screen: ScreenUi, network: Network, result: Survey, original: str = "") -> None:
         super().__init__()
@@ -125,9 +133,9 @@ class NetworkInUseDialog(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         count = len(self._detachable)
-        pairs = [("↓ ↑", "choose")] if count > 1 else []
-        pairs += [(f"1 to {count}", "by number")] if count > 1 else []
-        return (*pairs, ("o", "goes to it"), ("N", "new network"), ("esc", "closes"))
+        pairs = [("↓ ↑", "select")] if count > 1 else []
+        pairs += [(f"1 to {count}", "pick row")] if count > 1 else []
+        return (*pairs, ("o", "go to"), ("N", "new network"), ("esc", "close"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "up", "j", "k") and self._detachable:
@@ -151,7 +159,6 @@ class NetworkInUseDialog(Dialog):
             self._screen.dialog.close()
 
     def _go(self, holder: NetworkUser) -> None:
-        """Navigates to a holder."""
         self._screen.dialog.close()
         if holder.key is not None:
             self._screen.go(Location(f"{holder.key.kind.value}s", cursor=holder.key))
@@ -182,9 +189,9 @@ class NetworkInUseDialog(Dialog):
 
 def _verb(holder: NetworkUser) -> str:
     if holder.kind is UsageKind.SERVICE:
-        return f"Take it out of {holder.name}"
+        return f"Detach from {holder.name}"
     return f"Disconnect {holder.name}"
 
 
 def _in_use_message(held: Sequence[NetworkUser]) -> str:
-    return f"It is in use by {summarize_users(held)}. Nothing was removed."
+    return f"The network is in use by {summarize_users(held)}. Nothing was removed."

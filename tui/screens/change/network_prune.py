@@ -1,4 +1,6 @@
-"""``:prune``: lists the networks unused on every node, and why the others stay. Each is removed by name."""
+"""``:prune``: lists the networks that are unused on every node, and why the others are kept. Networks are removed
+individually by name.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,7 @@ AGES = (0.0, 3600.0, 86400.0, 7 * 86400.0, 30 * 86400.0)
 
 
 async def open_prune(screen: ScreenUi, label: str = "") -> None:
-    """Queries every connected node, then opens the prune dialog."""
+    """Asks every connected node which networks are in use, then opens the dialog for pruning the unused ones."""
     try:
         screen.change_flow.changer.require_writable()
     except ReadOnly as error:
@@ -55,7 +57,7 @@ class PruneProgress:
 
 
 class PruneDialog(Dialog):
-    """Cancel has the focus. In production, the user must first type ``prune``."""
+    """Confirms a network prune, with the focus on Cancel. In production, the user must first type ``prune``."""
 
     docked = False
     width = 122
@@ -91,7 +93,7 @@ class PruneDialog(Dialog):
 
     @property
     def selected(self) -> list[UnusedNetwork]:
-        """Marked networks that match the age and the label."""
+        """The marked networks that pass the age and label filters."""
         return [candidate for candidate in self._pruning.unused if candidate.network.id in self._marked]
 
     @property
@@ -106,7 +108,7 @@ class PruneDialog(Dialog):
         return "Prune networks"
 
     def note(self) -> str:
-        return "nothing has been done yet"
+        return "not applied yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         candidates = self._pruning.unused
@@ -138,11 +140,11 @@ class PruneDialog(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (
-            ("space", "marks"),
+            ("space", "mark"),
             ("t", "older"),
             ("=", "label"),
             ("tab", "buttons"),
-            ("esc", "cancels"),
+            ("esc", "cancel"),
         )
 
     # Keys
@@ -184,7 +186,7 @@ class PruneDialog(Dialog):
         return True
 
     def paste(self, text: str) -> None:
-        """Pastes into the label only; the confirmation word must be typed."""
+        """Pastes text into the label filter. Pasting the confirmation word is not allowed."""
         if self._typing_label:
             self._edit = self._edit.insert(text)
 
@@ -206,9 +208,8 @@ class PruneDialog(Dialog):
     # Sending
 
     async def _send(self, selected: Sequence[UnusedNetwork]) -> None:
-        """Checks usage again, then removes each network on its own node.
-
-        Failures are reported and do not stop the rest.
+        """Rechecks that the networks are unused, then removes each one on its node. A failure is reported and does not
+        stop the other removals.
         """
         screen, progress = self._screen, PruneProgress()
         screen.hint("checking again which networks are in use")
@@ -224,7 +225,7 @@ class PruneDialog(Dialog):
                 screen.hint(f"removing {candidate.network.name} on {candidate.node}")
                 await self._remove(candidate, fresh.snapshot, progress)
             elif candidate.network.id in fresh.snapshot.networks:
-                progress.failed.append(f"{candidate.network.name} is in use now, and stays")
+                progress.failed.append(f"{candidate.network.name} is now in use and was kept")
         screen.hint("")
         summary = f"{plural(len(progress.done), 'network')} removed" if progress.done else "No network was removed"
         if progress.failed:

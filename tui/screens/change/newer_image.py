@@ -1,4 +1,4 @@
-"""``V``: checks the registries for newer images of the rows' tags, and explains how to update."""
+"""Checks whether the registries have newer images for the selected objects (key ``V``), and explains how to update."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from tui.screens.protocol import ScreenUi
 
 
 async def report_newer_images(screen: ScreenUi, keys: Sequence[Key]) -> None:
-    """Queries the registries and shows the result in one message."""
+    """Checks the registries for newer images of the given services, containers or images, and shows the result."""
     objects = [get(screen.cluster.snapshot, key) for key in keys]
     candidates = [one for one in objects if isinstance(one, Service | Container | Image)]
-    screen.hint(f"asking the registry for {plural(len(candidates), 'image')}")
+    screen.hint(f"checking the registry for {plural(len(candidates), 'image')}")
     results = await compare(screen.cluster, candidates)
     newer, unknown = (
         [one for one in results if one.newer],
@@ -26,9 +26,9 @@ async def report_newer_images(screen: ScreenUi, keys: Sequence[Key]) -> None:
         images = sorted({one.image for one in newer})
         names = sorted({one.name for one in newer} - {*images})
         advice = {
-            Kind.SERVICE: f":image {newer[0].name} {newer[0].image} takes it",
-            Kind.IMAGE: "pull it again, or on all nodes by :fetch",
-        }.get(keys[0].kind, "pull it, and create the container again")
+            Kind.SERVICE: f"update with :image {newer[0].name} {newer[0].image}",
+            Kind.IMAGE: "pull it again, or on all nodes with :fetch",
+        }.get(keys[0].kind, "pull it and recreate the container")
         screen.show_message(
             f"There is a newer {listing(images)}{f' for {listing(names)}' if names else ''}; {advice}.", bad=True
         )

@@ -1,4 +1,4 @@
-"""Node changes with several options: availability and role, and removing a node that is still up."""
+"""Dialogs for changing a node's availability or role, and for removing a node that is still up."""
 
 from __future__ import annotations
 
@@ -28,25 +28,27 @@ LEAVE_TIMEOUT = 60.0
 
 @dataclass(frozen=True, slots=True)
 class NodeChange:
-    """An option in the node dialog."""
+    """One choice in the node dialog, such as Drain or Promote, with the docker commands that carry it out."""
 
     label: str
     lines: tuple[str, ...]
     """Equivalent Docker commands."""
     description: str = ""
-    """If empty, a preview of ``lines`` is shown."""
+    """Description of the option; if empty, a preview of ``lines`` is shown instead."""
     run: Callable[[], None] | None = None
     """Called instead of running ``lines``."""
 
 
 class NodeDialog(Dialog):
-    """Describes each option before it is selected, and shows its plan afterwards."""
+    """Dialog that offers changes to nodes, such as drain or promote. Selecting a change shows its effects."""
 
     docked = False
-    confirm_act, confirm_label = "choose", "chooses"
+    confirm_act, confirm_label = "choose", "select"
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
-        """``options`` are fixed, so that none moves under the cursor if someone else changes the node."""
+        """``options`` stays fixed while the dialog is open, so that the selected option cannot change if someone else
+        modifies the node.
+        """
         super().__init__()
         self._screen, self._keys, self._title, self._options = screen, tuple(keys), title, options
         self._row = 0
@@ -55,7 +57,7 @@ class NodeDialog(Dialog):
         return self._title
 
     def note(self) -> str:
-        return "nothing has been done yet"
+        return "not applied yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         out: list[Line] = [BLANK]
@@ -76,14 +78,14 @@ class NodeDialog(Dialog):
                 BLANK,
                 *(((text, "err" if preview.invalid else ""),) for text in wrap(preview.text, cells, limit=4)),
             ]
-            out += [BLANK, line(("equals    ", "muted"), " && ".join(option.lines))]
+            out += [BLANK, line(("command   ", "muted"), " && ".join(option.lines))]
         return out
 
     def buttons(self) -> Sequence[Button]:
-        return (Button("Choose", "choose"), Button("Cancel", "cancel"))
+        return (Button("Select", "choose"), Button("Cancel", "cancel"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("↑↓", "move"), ("enter", "shows its plan"), ("esc", "closes"))
+        return (("↑↓", "move"), ("enter", "show plan"), ("esc", "close"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "j", "up", "k") and self._options:
@@ -105,7 +107,10 @@ class NodeDialog(Dialog):
 
 
 def availability_dialog(screen: ScreenUi, keys: Sequence[Key]) -> NodeDialog:
-    """``a``: offers drain, pause, activate, promote and demote, where they would change at least one node."""
+    """Builds the dialog that offers to drain, pause, activate, promote or demote the given nodes.
+
+    Options that would change no node are omitted.
+    """
     snapshot = screen.ctx.snapshot
     nodes = [snapshot.nodes[key.id] for key in keys if key.id in snapshot.nodes]
     names = {node.id: name_in_line(snapshot, node.key) for node in nodes}
@@ -127,7 +132,7 @@ def availability_dialog(screen: ScreenUi, keys: Sequence[Key]) -> NodeDialog:
 
 
 def removal_dialog(screen: ScreenUi, node: Node) -> NodeDialog:
-    """``^d`` on a node that is up: offers to make it leave and then remove it, or to force-remove it."""
+    """Builds the dialog for removing a node that is still up: make it leave the swarm first, or force-remove it."""
     name, options = name_in_line(screen.ctx.snapshot, node.key), []
     if is_manager(node):
         description = "A manager has to be demoted to a worker before it can be removed."
@@ -135,33 +140,36 @@ def removal_dialog(screen: ScreenUi, node: Node) -> NodeDialog:
     else:
         if screen.cluster.nodes is not None and node.id != screen.ctx.snapshot.node_id:
             description = (
-                f"Runs docker swarm leave on {node.name}, over SSH; then removes it, once the managers see it down."
+                f"Runs docker swarm leave on {node.name} over SSH, "
+                "then removes the node once the managers report it down."
             )
             lines = (f"docker swarm leave (on {node.name})", command_line("docker node rm", name))
-            options.append(NodeChange("Let it leave, then remove it", lines, description, lambda: _leave(screen, node)))
+            options.append(
+                NodeChange("Leave the swarm, then remove it", lines, description, lambda: _leave(screen, node))
+            )
         if node.availability != "drain":
             options.append(
                 NodeChange("Drain it first", (command_line("docker node update --availability drain", name),))
             )
         description = (
-            "Removes it while it is up: its tasks are started elsewhere, and the old ones run on until its engine "
-            "is told to leave. For machines that cannot be reached any more."
+            "Removes the node while it is up: its tasks are rescheduled, but the old containers keep running until "
+            "its engine leaves the swarm. Use this for machines that are no longer reachable."
         )
-        options.append(NodeChange("Remove it by force", (command_line("docker node rm --force", name),), description))
-    return NodeDialog(screen, (node.key,), f"{node.name} is still up: how should it leave?", options)
+        options.append(NodeChange("Force-remove it", (command_line("docker node rm --force", name),), description))
+    return NodeDialog(screen, (node.key,), f"{node.name} is still up: how should it be removed?", options)
 
 
 def _leave(screen: ScreenUi, node: Node) -> None:
     def left(_: Outcome) -> None:
         screen.start_task(_remove_when_down(screen, node), f"remove {node.name}")
 
-    title, on = f"Let {node.name} leave the swarm", ChangeCallbacks(done=left)
+    title, on = f"Make {node.name} leave the swarm", ChangeCallbacks(done=left)
     screen.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
 
 
 async def _remove_when_down(screen: ScreenUi, node: Node) -> None:
-    """Removes a node that has left, once the managers report it down."""
-    screen.hint(f"{node.name} has left; waiting until the managers see it down")
+    """Waits until the managers report a node that has left the swarm as down, then starts removing it."""
+    screen.hint(f"{node.name} has left; waiting for the managers to report it down")
     updated, cluster = asyncio.Event(), screen.cluster
     unsubscribe = cluster.subscribe(lambda _: updated.set())
     try:
@@ -170,7 +178,9 @@ async def _remove_when_down(screen: ScreenUi, node: Node) -> None:
                 updated.clear()
                 await updated.wait()
     except TimeoutError:
-        screen.show_message(f"{node.name} has left, but the managers still see it up: ^d removes it later.", bad=True)
+        screen.show_message(
+            f"{node.name} has left, but the managers still report it up; remove it later with ^d.", bad=True
+        )
         return
     finally:
         unsubscribe()

@@ -19,7 +19,10 @@ from tui.text.span import BLANK, Line, line
 
 
 class TypedWord:
-    """A word that must be typed to enable a button. Pasting is ignored, so that confirmation is deliberate."""
+    """Text input in which the user must type a given word, such as a service's name, to confirm a risky change.
+
+    Pasting is ignored, so that confirmation is deliberate.
+    """
 
     def __init__(self, word: str, why: str) -> None:
         self.word, self._why = word, why
@@ -33,7 +36,7 @@ class TypedWord:
         self._edit = self._edit.key(key, character) or self._edit
 
     def row(self, focused: bool) -> Line:
-        """Renders the reason, the required word and the input so far."""
+        """Renders the confirmation line, such as ``PRODUCTION  Type web to continue:``, with the input so far."""
         before, at, after = self._edit.parts
         return line(
             (f" {self._why} ", "onaccent on_err bold"),
@@ -46,9 +49,10 @@ class TypedWord:
 
 
 class PlanDialog(Dialog):
-    """Shows a plan, with the focus on Cancel.
+    """Dialog that shows a change's effects and asks for confirmation, with the focus on Cancel.
 
-    If quorum would be lost, or data could be lost in production, the name must be typed to enable the button.
+    If quorum would be lost, or data could be lost in production, the object's name must be typed to enable the confirm
+    button.
     """
 
     docked = False
@@ -75,7 +79,7 @@ class PlanDialog(Dialog):
         return self._title
 
     def note(self) -> str:
-        return "refused as it stands" if self._plan.fatal else "nothing has been done yet"
+        return "refused unless overridden" if self._plan.fatal else "not applied yet"
 
     @property
     def _can_confirm(self) -> bool:
@@ -85,7 +89,7 @@ class PlanDialog(Dialog):
         return plan_rows(self._plan, cells)
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Keeps the confirmation field visible however long the plan is."""
+        """Renders the input for the confirmation word, if one is required. It stays visible while the plan scrolls."""
         return (BLANK, self._typed.row(self.at == 0)) if self._typed is not None else ()
 
     def buttons(self) -> Sequence[Button]:
@@ -95,8 +99,8 @@ class PlanDialog(Dialog):
     def keys(self) -> Sequence[tuple[str, str]]:
         copy_key = "^y" if self._typed is not None and self.at == 0 else "c"
         pause = (("p", f"{self._milder[0]} instead"),) if self._milder is not None and copy_key == "c" else ()
-        enter = (("enter", "does it"),) if self.typing else ()
-        return (("esc", "cancels"), *enter, *_copy_keys(self._plan, copy_key), *pause, ("↑↓", "scroll"))
+        enter = (("enter", "confirm"),) if self.typing else ()
+        return (("esc", "cancel"), *enter, *_copy_keys(self._plan, copy_key), *pause, ("↑↓", "scroll"))
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "ctrl+y":
@@ -130,7 +134,7 @@ class PlanDialog(Dialog):
 
 
 class DryRunDialog(Dialog):
-    """``:plan``: shows the effect and the requests of a change without sending them."""
+    """Dialog for ``:plan``: shows a change's effects and API requests without sending them."""
 
     docked = False
 
@@ -153,15 +157,15 @@ class DryRunDialog(Dialog):
 
     @property
     def _can_apply(self) -> bool:
-        """Whether the change can be applied from here, with the usual confirmation."""
+        """Whether the dialog offers to apply the change: it must have an effect, and the session must be writable."""
         return self._prepared.changes and not self._screen.session.readonly
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (
-            ("esc", "closes"),
+            ("esc", "close"),
             ("↑↓", "scroll"),
             *_copy_keys(self._prepared.plan, "c"),
-            ("J", "copies the requests"),
+            ("J", "copy requests"),
         )
 
     def press(self, key: str, character: str | None) -> bool:
@@ -182,11 +186,14 @@ class DryRunDialog(Dialog):
 
 
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
-    """Returns the keys that copy a plan's command; ``key`` is ``^y`` where letters are typed into a field."""
+    """Returns the key hints for copying a plan's docker command.
+
+    ``key`` is the copy key; it is ``^y`` if the dialog has a text field, which consumes letter keys.
+    """
     if plan.redacted_command == plan.command:
-        return ((key, "copies the command"),)
-    with_secrets = ("^y", "copies with secrets")
-    return (with_secrets,) if key == "^y" else ((key, "copies"), with_secrets)
+        return ((key, "copy command"),)
+    with_secrets = ("^y", "copy with secrets")
+    return (with_secrets,) if key == "^y" else ((key, "copy"), with_secrets)
 
 
 def _copy_with_secrets(screen: ScreenUi, plan: Plan) -> None:

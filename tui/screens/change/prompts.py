@@ -1,4 +1,4 @@
-"""Inline prompts for simple changes: replica count, image, and the confirmation before stopping something."""
+"""Inline prompts for a service's replica count and image, and for confirming a change that stops something."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _MAX_ROWS = 9
 
 
 def _field(label: str, before: Line, edit: LineEdit) -> Line:
-    """``replicas  3 → ▌5``: a value being typed."""
+    """Renders an input row with the old and new value: ``replicas  3 → ▌5``."""
     left, at, right = edit.parts
     return line(
         (f"{label:<10}", "muted"), before, (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold")
@@ -46,19 +46,23 @@ def _preview_rows(preview: LinePreview, cells: int, rows: int = 2) -> list[Line]
 
 
 class _ServicePrompt(Prompt):
-    """Base of prompts that set one value on one or more services, through Docker commands."""
+    """Base class of prompts that change one setting of one or more services by running Docker commands."""
+
+    has_input = True
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key], edit: LineEdit) -> None:
         self.screen, self.service_keys, self.edit = screen, tuple(keys), edit
         snapshot = screen.cluster.snapshot
         self.names = [name_in_line(snapshot, key) for key in keys]
-        """Service names when the prompt opened. It applies to those services, even if others take their names."""
+        """Service names when the prompt opened. The prompt stays bound to the original services even if the names are
+        reused.
+        """
         self.name = listing([name_of(snapshot, key) for key in keys])
         self._opened = snapshot
 
     @property
     def services(self) -> Sequence[Service]:
-        """The current state of the services that still exist."""
+        """The services that this prompt changes, in their current state. Removed services are omitted."""
         by_id = self.screen.cluster.snapshot.services
         return [by_id[key.id] for key in self.service_keys if key.id in by_id]
 
@@ -72,11 +76,11 @@ class _ServicePrompt(Prompt):
         raise NotImplementedError
 
     def preview(self) -> LinePreview:
-        """Previews the lines."""
+        """Returns a description of what the prompt's docker commands would do, or their first error."""
         snapshot = self.screen.cluster.snapshot
         gone = vanished(self.service_keys, snapshot, self._opened)
         if gone:
-            return LinePreview(f"{gone} was removed meanwhile.", True)
+            return LinePreview(f"{gone} has been removed.", True)
         previews = [preview_line(line, snapshot) for line in self.lines()]
         return next((one for one in previews if one.invalid), LinePreview(" ".join(one.text for one in previews)))
 
@@ -87,7 +91,7 @@ class _ServicePrompt(Prompt):
         self.edit = self.edit.insert(text)
 
     def open_form(self) -> None:
-        """Continues in the edit form with the current input."""
+        """Opens the service's edit form, prefilled with the current input."""
         from tui.actions.line.command import LineContext
         from tui.actions.line.line_form import form_location_of
 
@@ -117,18 +121,20 @@ class _ServicePrompt(Prompt):
 
 
 class ScalePrompt(_ServicePrompt):
-    """``s``: prompts for a replica count; the first digit typed replaces the current value."""
+    """Prompt for the replica count of services (key ``s``). The first digit typed replaces the current value."""
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key]) -> None:
         super().__init__(screen, keys, LineEdit())
         self._shown = self._counts
         self._changed = float("-inf")
-        """Time at which a concurrent change to the counts was drawn."""
+        """Monotonic time at which the prompt first showed that someone else had changed the replica counts."""
         if len(self._shown) == 1:
             self.edit = LineEdit.of(str(self._current))
         self._fresh = True
         self._tasks: Mapping[str, Task] | None = None
-        """All tasks, loaded if their reservations matter and the current list does not track them."""
+        """All Swarm tasks by ID, fetched when the prompt needs their resource reservations and the current view has not
+        loaded them.
+        """
         service = self.service
         reserves = service is not None and (service.resources.reserve_memory or service.resources.reserve_cpu)
         if reserves and Kind.TASK not in screen.cluster.snapshot.listed:
@@ -136,7 +142,7 @@ class ScalePrompt(_ServicePrompt):
 
     @property
     def _counts(self) -> frozenset[int]:
-        """The current replica counts of the services."""
+        """The distinct replica counts that the services currently have."""
         return frozenset(service.replicas or 0 for service in self.services) or frozenset({0})
 
     @property
@@ -152,7 +158,7 @@ class ScalePrompt(_ServicePrompt):
         self.screen.prompt_pane.redraw()
 
     def _render_context(self) -> RenderContext:
-        """Returns the render context, with all tasks once they have loaded."""
+        """Returns the screen's render context, with the tasks that this prompt fetched added to its snapshot."""
         ctx = self.screen.ctx
         snapshot = self.screen.cluster.snapshot
         if self._tasks is not None and Kind.TASK not in snapshot.listed:
@@ -174,7 +180,7 @@ class ScalePrompt(_ServicePrompt):
         service, counts = self.service, self._counts
         if counts != self._shown:
             self._shown, self._changed = counts, time.monotonic()
-        preview = LinePreview("a number is needed", True) if not self.edit.text else self.preview()
+        preview = LinePreview("enter a number", True) if not self.edit.text else self.preview()
         had = str(self._current) if len(counts) == 1 else f"{min(counts)} to {max(counts)}"
         field = _field("replicas", line((f"{had} {sym('to')} ", "")), self.edit)
         if preview.invalid or service is None:
@@ -188,7 +194,7 @@ class ScalePrompt(_ServicePrompt):
         return out if replicas > self._current else [*out, *_preview_rows(preview, cells)]
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "scale"), ("+ −", "one more, less"), ("^e", "form"))
+        return (("enter", "scale"), ("+ −", "adjust"), ("^e", "form"))
 
     def paste(self, text: str) -> None:
         for character in text.strip():
@@ -197,7 +203,7 @@ class ScalePrompt(_ServicePrompt):
     def press(self, key: str, character: str | None) -> None:
         if key == "enter":
             if self._counts != self._shown or time.monotonic() - self._changed < IDLE_TIME:
-                self.screen.hint("somebody else scaled it just now; check, then press enter again")
+                self.screen.hint("someone else just scaled it; check, then press enter again")
             elif self.edit.text:
                 self.enter()
             return
@@ -220,7 +226,7 @@ class ScalePrompt(_ServicePrompt):
 
 
 class ImagePrompt(_ServicePrompt):
-    """``i``: prompts for an image reference, suggesting tags that the engine has."""
+    """Prompt for a new image for services (key ``i``). It suggests tags that the engine has."""
 
     def __init__(self, screen: ScreenUi, keys: Sequence[Key]) -> None:
         services = screen.cluster.snapshot.services
@@ -232,7 +238,7 @@ class ImagePrompt(_ServicePrompt):
         screen.start_task(self._load_images(), "images")
 
     async def _load_images(self) -> None:
-        """Loads the images, which are not tracked while another list is shown."""
+        """Fetches the engine's images for the tag suggestions, since the snapshot has them only in some views."""
         try:
             images = await self.screen.cluster.engine.list(Kind.IMAGE)
         except BackendError:
@@ -256,7 +262,11 @@ class ImagePrompt(_ServicePrompt):
         return tags(self.services[0], self.edit.text, images, self.screen.ctx)
 
     def right(self) -> str:
-        """Returns the update pace. The Docker command is too long for the rule and is shown below."""
+        """Returns a summary of the rolling update for the right end of the prompt's title line, such as ``3 tasks
+        restart, 1 at a time``.
+
+        Other prompts show their docker command there, but the command that updates an image is too long.
+        """
         return rollout_estimate(self.service) if self.service is not None and self.edit.text != self._current else ""
 
     def rows(self, cells: int) -> Sequence[Line]:
@@ -273,22 +283,22 @@ class ImagePrompt(_ServicePrompt):
             for number, tag in enumerate(shown, first)
         ]
         out.append(_field("image", (), self.edit))
-        checked = self.preview() if self.edit.text else LinePreview("an image is needed", True)
+        checked = self.preview() if self.edit.text else LinePreview("enter an image", True)
         if checked.invalid:
             return [*out, *_preview_rows(checked, cells)]
         if self.edit.text == self._current:
-            unchanged = LinePreview("the current image: nothing changes but a restart")
+            unchanged = LinePreview("same as the current image: only restarts the tasks")
             return [*out, *_preview_rows(unchanged, cells)]
         if self._current:
             out.append(cut_line(labelled("was", (self._current, "muted")), cells))
-        out.append(cut_line(labelled("equals", (" && ".join(self.lines()), "muted")), cells))
+        out.append(cut_line(labelled("command", (" && ".join(self.lines()), "muted")), cells))
         if self.service is not None:
             back = self.screen.keymap.key("service.rollback")
-            out.append(cut_line(labelled("failing", (failure_policy_text(self.service, back), "")), cells))
+            out.append(cut_line(labelled("failure", (failure_policy_text(self.service, back), "")), cells))
         return out
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "set, after a question"), ("↓ ↑", "tag"), ("tab", "takes"), ("^u", "empty"), ("^e", "form"))
+        return (("enter", "review and set"), ("↓ ↑", "tag"), ("tab", "accept"), ("^u", "clear"), ("^e", "form"))
 
     def press(self, key: str, character: str | None) -> None:
         candidates = self._candidates()
@@ -311,10 +321,10 @@ class ImagePrompt(_ServicePrompt):
 
 
 class ConfirmPrompt(YesNo):
-    """Inline confirmation for a change that stops something."""
+    """Inline yes/no prompt that confirms a change with a short plan, such as stopping a container."""
 
     def __init__(self, screen: ScreenUi, plan: Plan, answer: Callable[[bool], None]) -> None:
-        super().__init__(screen, f"{plan.title}?", (), "does it", answer)
+        super().__init__(screen, f"{plan.title}?", (), "confirm", answer)
         self._plan, self.labels = plan, ("Cancel", plan.title)
 
     def right(self) -> str:

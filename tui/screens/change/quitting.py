@@ -23,56 +23,57 @@ _MAX_ROWS = 5
 
 @dataclass(slots=True, eq=False)
 class SentChange:
-    """A change that was sent and has not finished."""
+    """A cluster change whose API requests are being sent, or whose result is still being awaited."""
 
     title: str
     task: asyncio.Task[object] | None
-    """The task that sends and follows it."""
+    """The asyncio task that sends and monitors the change."""
     goals: Sequence[Goal] = ()
-    """Goals watched since the engine accepted it."""
+    """The target states being monitored; set once the engine accepts the change."""
     status: str = ""
     accepted: bool = False
-    """Whether the engine accepted it."""
+    """Whether the engine accepted the change."""
     awaiting_answer: bool = False
-    """Whether it is waiting for a further confirmation, before which nothing is sent."""
+    """Whether the change is waiting for a further confirmation before it can be sent."""
     all_or_none: bool = False
-    """Whether its parts are applied all or not at all."""
+    """Whether the change must be applied completely or not at all."""
 
 
 @dataclass(slots=True)
 class ActiveChanges:
-    """Unfinished changes of one screen, across sessions."""
+    """The cluster changes that are being planned or sent, including those started before a switch of context."""
 
     sent: list[SentChange] = field(default_factory=list)
     planned: list[WaitingForPlan] = field(default_factory=list)
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
-        """Returns one message per change, as (sent or possibly sent, unsent and discarded).
+        """Returns the messages for the quit confirmation, one per change, as two lists.
 
-        ``joining`` names the hosts whose join has no result yet.
+        The first list covers changes that were or may have been sent; the second covers unsent changes, which are
+        discarded. ``joining`` lists the hosts that are still joining the swarm.
         """
         from backends.change.run.shutdown import unfinished_titles
 
         half_done = unfinished_titles()
-        sent, dropped = [], [f"{one.line}: not sent, and dropped." for one in self.planned]
+        sent, dropped = [], [f"{one.line}: not sent; will be discarded." for one in self.planned]
         for change in self.sent:
             if change.awaiting_answer:
-                dropped.append(f"{change.title}: waits for an answer; nothing was sent.")
+                dropped.append(f"{change.title}: awaiting confirmation; nothing was sent.")
             elif change.title in half_done:
-                sent.append(f"{change.title}: half done. The next start offers to finish or undo it.")
+                sent.append(f"{change.title}: partly applied. You can finish or undo it at the next start.")
             elif change.accepted:
                 status = f" ({change.status.rstrip('.')})" if change.status else ""
                 sent.append(
-                    f"{change.title}: the engine has it{status}, and goes on with it; the journal will show it as"
-                    " taken."
+                    f"{change.title}: accepted by the engine{status}, which will continue; "
+                    "the journal will show it as in progress."
                 )
             else:
                 sent.append(
-                    f"{change.title}: sent, and not answered; the engine may still do it, and the journal will show"
-                    " it as unknown."
+                    f"{change.title}: sent, but no response yet; the engine may still apply it, "
+                    "and the journal will show it as unknown."
                 )
         sent += [
-            f"Join of {name}: without a result so far; it may still happen, and the journal will show it as unknown."
+            f"Join of {name}: no result yet; it may still succeed, and the journal will show it as unknown."
             for name in joining
         ]
         return sent, dropped
@@ -84,12 +85,14 @@ def confirm_quit(screen: ScreenUi, underway: ActiveChanges) -> bool:
     Unsent changes are discarded whatever the answer. Returns ``False`` if no confirmation is needed.
     """
     if isinstance(screen.prompt_pane.prompt, QuitPrompt):
-        screen.hint("y quits, n or esc stays")
+        screen.hint("y: quit; n or esc: stay")
         return True
     sent, dropped = underway.messages(screen.joining())
     dropped += filter(None, [screen.page.unsent_warning])
-    dropped += [f"{label}: the copy is ended, and nothing of it is left." for label in screen.copying]
-    dropped += [f"{late.title.rstrip('?')}: waits for an answer; nothing was sent." for late in screen.prompts.deferred]
+    dropped += [f"{label}: the copy will be cancelled and its partial data removed." for label in screen.copying]
+    dropped += [
+        f"{late.title.rstrip('?')}: awaiting confirmation; nothing was sent." for late in screen.prompts.deferred
+    ]
     if not sent and not dropped:
         return False
     # A plan arriving during the quit prompt would replace it with another prompt.
@@ -104,14 +107,16 @@ class QuitPrompt(YesNo):
     labels = ("Stay", "Quit")
 
     def __init__(self, screen: ScreenUi, sent: Sequence[str], dropped: Sequence[str]) -> None:
-        super().__init__(screen, "", (), "quits", lambda yes: screen.dnet.exit() if yes else None)
+        super().__init__(screen, "", (), "quit", lambda yes: screen.dnet.exit() if yes else None)
         self._sent, self._dropped = sent, dropped
 
     def title(self) -> str:
         if not self._sent:
             return "Quit? Nothing was sent"
         return (
-            "Quit? A change is under way" if len(self._sent) == 1 else f"Quit? {len(self._sent)} changes are under way"
+            "Quit? A change is in progress"
+            if len(self._sent) == 1
+            else f"Quit? {len(self._sent)} changes are in progress"
         )
 
     def body(self, cells: int) -> Sequence[Line]:
@@ -121,8 +126,8 @@ class QuitPrompt(YesNo):
         for text in self._dropped:
             out += [((row, "muted"),) for row in wrap(text, cells, limit=2)]
         if len(out) > _MAX_ROWS:
-            out = [*out[: _MAX_ROWS - 1], (("… and more; :journal has those that were sent", "muted"),)]
+            out = [*out[: _MAX_ROWS - 1], (("… and more; :journal lists the sent changes", "muted"),)]
         return out
 
     def escape_label(self) -> str:
-        return "stays"
+        return "stay"

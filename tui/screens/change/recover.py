@@ -21,14 +21,14 @@ _POLL_INTERVAL = 0.5
 
 
 async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
-    """Offers recovery of this cluster's interrupted changes, newest first.
+    """Prompts the user to finish, undo or discard this cluster's interrupted multi-step changes, newest first.
 
-    If there are none, reports that only when ``explicit``.
+    If there are none, shows a message only if ``explicit`` is set.
     """
     session, flow = screen.session, screen.change_flow
     while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:
         if explicit or screen.session is not session:
-            screen.hint("the engine does not answer" if explicit else "")
+            screen.hint("the engine does not respond" if explicit else "")
             return
         await asyncio.sleep(_POLL_INTERVAL)
     changes, unreadable = await find_unfinished(flow.changer)
@@ -36,17 +36,22 @@ async def offer_recovery(screen: ScreenUi, *, explicit: bool) -> None:
         return
     if unreadable:
         path = folders.abbreviate(str(unreadable[0]))
-        screen.show_message(f"{path} is damaged, or was written by another user or a newer dnet-tui.", bad=True)
+        screen.show_message(f"{path} is corrupt, or was written by another user or a newer dnet-tui.", bad=True)
     elif explicit and not changes:
-        screen.hint("no change is unfinished")
+        screen.hint("no unfinished changes")
     if changes and session.readonly:
-        screen.toast.add(f"{changes[-1].record.title} is half done; a session that is not read-only can recover it.")
+        screen.toast.add(
+            f"{changes[-1].record.title} is partly applied; recover it from a session that is not read-only."
+        )
     elif changes:
         screen.prompts.offer(RecoveryPrompt(screen, changes))
 
 
 class RecoveryPrompt(Prompt):
-    """``f`` and ``u`` open a plan; the prompt itself sends nothing."""
+    """Prompt that offers to finish, undo or discard an interrupted multi-step change.
+
+    Finish and undo first show a plan; the prompt itself sends no API request.
+    """
 
     def __init__(self, screen: ScreenUi, changes: Sequence[Unfinished]) -> None:
         self._screen, self._changes, self._at = screen, changes, len(changes) - 1
@@ -64,15 +69,15 @@ class RecoveryPrompt(Prompt):
 
     def rows(self, cells: int) -> Sequence[Line]:
         age = duration(max(1.0, self._screen.session.clock() - self._change.record.time))
-        text = f"Begun {age} ago, and interrupted: {self._change.summary}"
+        text = f"Started {age} ago and interrupted: {self._change.summary}"
         return [
             *(((row, ""),) for row in wrap(text, cells, limit=4)),
-            (("Both ways show their plan first. :recover asks again.", "muted"),),
+            (("Finish and undo both show a plan first. :recover reopens this.", "muted"),),
         ]
 
     def keys(self) -> Sequence[tuple[str, str]]:
         others = (("tab", "next"),) if len(self._changes) > 1 else ()
-        return (("f", "finishes"), ("u", "undoes"), ("d", "discards"), *others)
+        return (("f", "finish"), ("u", "undo"), ("d", "discard"), *others)
 
     def escape_label(self) -> str:
         return "later"
@@ -91,18 +96,18 @@ class RecoveryPrompt(Prompt):
                 screen.prompt_pane.close()
                 self._flow.request(request, ())
         elif key == "d":
-            message = "The cluster stays as it is, half changed, and this is not offered again."
+            message = "The cluster stays partly changed, and recovery will not be offered again."
             title = f"Discard the record of {self._change.record.title}?"
-            screen.prompt_pane.open(YesNo(screen, title, (message,), "discards it", self._discard))
+            screen.prompt_pane.open(YesNo(screen, title, (message,), "discard", self._discard))
         else:
             # Any other key was meant for something else, and an "f" or "d" may follow.
             screen.input_guard.interrupt()
-            screen.hint("f finishes, u undoes, esc leaves it for later")
+            screen.hint("f: finish; u: undo; esc: decide later")
 
     def _discard(self, yes: bool) -> None:
         try:
             if yes:
                 discard(self._flow.changer, self._change)
-                self._screen.show_message("Discarded; the cluster stays as it is")
+                self._screen.show_message("Discarded; the cluster is unchanged")
         except InUse as error:
             self._screen.show_message(str(error), bad=True)

@@ -10,9 +10,9 @@ from tui.terminal.editor import EditorError, run_in_terminal
 
 
 async def login(screen: ScreenUi, registry: str) -> None:
-    """Hands the terminal to ``docker login``. The current engine contacts the registry."""
+    """Runs ``docker login`` in the terminal, against the current engine."""
     if shutil.which("docker") is None:
-        screen.show_message("docker login keeps the credentials, and there is no docker CLI on this machine.", bad=True)
+        screen.show_message("Logging in requires the docker CLI, which is not installed on this machine.", bad=True)
         return
     socket = getattr(screen.cluster.engine, "socket_path", "")
     args = ["docker", *(["-H", f"unix://{socket}"] if socket else []), "login", *([registry] if registry else [])]
@@ -22,4 +22,4 @@ async def login(screen: ScreenUi, registry: str) -> None:
         screen.show_message(str(error), bad=True)
         return
     name = registry or "Docker Hub"
-    screen.show_message(f"No login to {name}." if code else f"logged in to {name}", bad=bool(code))
+    screen.show_message(f"Login to {name} failed." if code else f"logged in to {name}", bad=bool(code))

@@ -14,7 +14,10 @@ from tui.screens.protocol import ScreenUi
 
 
 async def redeploy(screen: ScreenUi, name: str) -> None:
-    """Plans the last deploy command again, or prompts for a file if the stack was not deployed from here."""
+    """Repeats the last ``docker stack deploy`` command of the stack ``name``, starting with its plan.
+
+    If no such command is recorded, asks for a Compose file.
+    """
     changer = screen.change_flow.changer
     try:
         last = load_deploy(changer.environment.state, await swarm_id(Recorder(changer.engine)), name)
@@ -25,11 +28,11 @@ async def redeploy(screen: ScreenUi, name: str) -> None:
         screen.change(last.line, targets=(), typed=last.line)
     else:
         screen.edit_command(f"docker stack deploy {quoting.quote(name)} --compose-file ")
-        screen.hint(f"{name} was not deployed from here: which file is it?")
+        screen.hint(f"{name} was not deployed from here; enter its compose file")
 
 
 async def write_compose(screen: ScreenUi, name: str, file: str) -> None:
-    """Writes a stack's Compose file, with its configs as files next to it. Never overwrites."""
+    """Writes a stack's Compose file, and its configs as separate files next to it. Never overwrites a file."""
     path = Path(screen.change_flow.changer.environment.absolute(folders.expand(file or f"{name}.yaml")))
     try:
         written = await compose_file(Recorder(screen.change_flow.changer.engine), name)
@@ -37,9 +40,9 @@ async def write_compose(screen: ScreenUi, name: str, file: str) -> None:
     except BackendError as error:
         screen.show_message(f"{error} {error.hint}".strip(), bad=True)
     except FileExistsError as error:
-        screen.show_message(f"{error.filename} is there already; :compose FILE writes another one.", bad=True)
+        screen.show_message(f"{error.filename} already exists; choose another file with :compose FILE.", bad=True)
     except OSError as error:
-        screen.show_message(f"{error.filename or path} cannot be written: {error.strerror}.", bad=True)
+        screen.show_message(f"Cannot write {error.filename or path}: {error.strerror}.", bad=True)
     else:
-        more = f"; left out: {', '.join(written.lost)}" if written.lost else ""
-        screen.show_message(f"{folders.abbreviate(str(path))} is written{more}", bad=bool(more))
+        more = f"; omitted: {', '.join(written.not_exported)}" if written.not_exported else ""
+        screen.show_message(f"wrote {folders.abbreviate(str(path))}{more}", bad=bool(more))

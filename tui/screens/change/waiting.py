@@ -25,11 +25,11 @@ _REMINDER_INTERVAL = 3
 
 
 class PlanningCancelled(Exception):
-    """The user stopped waiting; nothing was sent."""
+    """Raised if the user cancels while a change is being planned, before any request is sent."""
 
 
 class WaitingForPlan(Prompt):
-    """Shown while a change is planned against the engine. It needs no input, so keys still go to the page."""
+    """Progress prompt shown while a change is being planned. It takes no input, so keys still go to the page."""
 
     takes_keys = False
 
@@ -44,7 +44,7 @@ class WaitingForPlan(Prompt):
         self._cancelled = False
 
     async def result(self, work: Awaitable[T]) -> T:
-        """Awaits ``work`` and returns its result.
+        """Awaits ``work``, showing this progress prompt if it takes a while, and returns its result.
 
         Raises ``PlanningCancelled`` if the user cancels or switches context, and propagates errors from ``work``.
         """
@@ -77,7 +77,7 @@ class WaitingForPlan(Prompt):
                 pane.redraw()
             elif pane.is_open or screen.dialog.has_keys:
                 # Do not displace an open prompt or command line.
-                screen.hint(f"asking the engine for {cut_text(self._names, 30, 'm')} … {self._seconds} s")
+                screen.hint(f"querying the engine for {cut_text(self._names, 30, 'm')} … {self._seconds} s")
             else:
                 pane.open(self)
             await asyncio.sleep(1.0)
@@ -93,13 +93,13 @@ class WaitingForPlan(Prompt):
         return self.line
 
     def rows(self, cells: int) -> Sequence[Line]:
-        room = max(10, cells - len("asking the engine for  … 9999 s"))
+        room = max(10, cells - len("querying the engine for  … 9999 s"))
         names = cut_text(self._names, room, "m")
-        row = line(("asking the engine for ", "muted"), (names, "strong"), (f" … {self._seconds} s", ""))
+        row = line(("querying the engine for ", "muted"), (names, "strong"), (f" … {self._seconds} s", ""))
         return (row, cut_line(line(("Nothing has been sent.", "muted")), cells))
 
     def escape_label(self) -> str:
-        return "gives up"
+        return "cancel"
 
     def on_dismiss(self) -> None:
         self._cancelled = True
@@ -108,11 +108,12 @@ class WaitingForPlan(Prompt):
 
 
 async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool) -> None:
-    """Keeps reporting that a change was sent while the engine has not responded. Runs until cancelled.
+    """Shows a waiting message for a cluster change that has been sent, until this coroutine is cancelled.
 
-    A change that ``takes_time`` gets its response only when it is done. A multi-part change repeats its status.
+    Set ``takes_time`` if the engine responds only when the change is complete; the message then says ``running``
+    instead of ``no response``. For a multi-part change, the current status is shown repeatedly.
     """
-    state = "under way" if takes_time else "no answer"
+    state = "running" if takes_time else "no response"
     seconds = 0
     while True:
         if not change.awaiting_answer and not change.status:
@@ -124,10 +125,10 @@ async def show_pending(screen: ScreenUi, change: SentChange, *, takes_time: bool
 
 
 def status_row(text: str, title: str, name: str, cells: int, *, rollout: bool) -> str:
-    """Formats the status of a change as one row, prefixed with ``title`` unless the text contains ``name``.
+    """Formats a change's status ``text`` as one row, prefixed with ``title`` unless it already contains ``name``.
 
-    For a ``rollout``, points to the rollouts page if that fits in ``cells``.
+    If ``rollout`` is set, appends ``see :rollouts``, provided that it fits in ``cells``.
     """
     named = text if name and name in text else f"{title}: {text}"
-    more = f"{named.rstrip('.')}; :rollouts shows it"
+    more = f"{named.rstrip('.')}; see :rollouts"
     return more if rollout and width(more) + 2 <= cells else named

@@ -15,8 +15,8 @@ from backends.model import Key, Kind, Snapshot
 from tui.actions.line.paths import is_local_engine, paths
 from tui.frame.line_edit import LineEdit
 from tui.screens.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
+from tui.screens.footer_popup import FooterPopup
 from tui.screens.protocol import ScreenUi
-from tui.screens.rows_above import RowsAbove
 from tui.text.bar import BarItem
 from tui.text.fit import wrap
 from tui.text.span import Line
@@ -24,39 +24,42 @@ from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
     # Imported when the first command is typed, to keep startup fast.
-    from tui.actions.line.command import LineContext
+    from tui.actions.line.command import LineContext, ParsedCommand
     from tui.actions.line.complete import Suggestion
     from tui.actions.line.history import CommandHistory
 
 
 def line_after_accept(suggestion: Suggestion) -> LineEdit:
-    """Returns the line that results from accepting a suggestion."""
+    """Returns the command line's text and cursor position after a completion is accepted."""
     return LineEdit(suggestion.insert, suggestion.cursor) if suggestion.is_word else LineEdit.of(suggestion.insert)
 
 
-class CommandPane(RowsAbove):
-    """The completions; hidden until ``:`` is pressed."""
+class CommandPane(FooterPopup):
+    """Handles input for the ``:`` command line, and shows its completions and preview above the footer."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
         self._edit: LineEdit | None = None
         self._candidates: tuple[Suggestion, ...] = ()
         self._prefill = ""
-        """Text that a key binding prefilled."""
+        """The incomplete command with which the command line was opened, if any. It is not reported as an error while
+        unchanged.
+        """
         self._at = 0
         self._has_selection = False
         self._refused = ""
         self._preview: tuple[str, bool] = ("", True)
         self._error_span = (-1, -1)
         self._has_form = False
-        """Whether the line's verb has a form."""
+        """Whether the typed Docker command can be opened as a form."""
         self._listed = CompletionCache()
         self._row: tuple[tuple[Key, ...], Snapshot | None] = ((), None)
-        """Default targets for a command without a name, and the snapshot from when the line was opened."""
+        """The selected objects and the cluster snapshot at the time the command line was opened. A command that names
+        no object applies to these objects.
+        """
 
     @property
     def is_open(self) -> bool:
-        """Whether a command is being typed."""
         return self._edit is not None
 
     @property
@@ -72,7 +75,7 @@ class CommandPane(RowsAbove):
         return self._screen.dnet.composer.history
 
     def open(self, text: str, *, refused: str = "") -> None:
-        """Opens the line with ``text``; ``refused`` is the reason it was rejected, if any."""
+        """Opens the command line with ``text``. ``refused`` is the error to show if that text was rejected earlier."""
         self._row = (self._screen.page.targets, self._screen.ctx.snapshot)
         self._command_history.reset()
         self._listed = CompletionCache()
@@ -84,14 +87,14 @@ class CommandPane(RowsAbove):
             self.redraw()
 
     def close(self) -> None:
-        """Closes the line and restores the key hints in the footer."""
+        """Closes the command line and restores the key hints in the footer."""
         self._edit = None
         self.hide()
 
     # Keys
 
     def key(self, event: events.Key) -> bool:
-        """Handles a key. Returns ``False`` if the line is closed."""
+        """Handles a key press. Returns ``False`` if the command line is not open."""
         if self._edit is None:
             return False
         match event.key:
@@ -120,7 +123,7 @@ class CommandPane(RowsAbove):
         return True
 
     def paste(self, text: str) -> bool:
-        """Handles pasted text. Returns ``False`` if the line is closed."""
+        """Inserts pasted text. Returns ``False`` if the command line is not open."""
         if self._edit is None:
             return False
         from tui.actions.line.pasted_file import save_pasted_compose
@@ -130,7 +133,7 @@ class CommandPane(RowsAbove):
         return True
 
     def _strip_prompts(self) -> None:
-        """Removes shell prompts and output that were pasted along with commands, leaving one command per line."""
+        """Cleans up a pasted shell session: removes shell prompts and command output, leaving one command per line."""
         from tui.actions.line.docker_lines import separate
 
         edit = self._edit or LineEdit()
@@ -170,7 +173,10 @@ class CommandPane(RowsAbove):
             self._set(line_after_accept(self._candidates[self._at]))
 
     def _create(self, suggestion: Suggestion) -> None:
-        """Opens the form for a missing object, then restores the line with the new name, or unchanged if cancelled."""
+        """Opens the form to create the suggested network, then reopens the command line.
+
+        The new network's name is inserted into the line, unless the form was cancelled.
+        """
         from tui.screens.form.create_and_return import create_network
 
         before, row = self._edit or LineEdit(), self._row
@@ -184,7 +190,6 @@ class CommandPane(RowsAbove):
         create_network(self._screen, suggestion.creates, created, lambda: self._resume(before, row))
 
     def _resume(self, edit: LineEdit, row: tuple[tuple[Key, ...], Snapshot | None]) -> None:
-        """Reopens the line in its earlier state."""
         self.open("")
         self._row = row
         self._set(edit)
@@ -201,6 +206,12 @@ class CommandPane(RowsAbove):
                 self._set(line_after_accept(chosen))
                 return
             text = chosen.insert
+        elif self._is_abbreviated():
+            chosen = self._candidates[self._at]
+            if self._runnable(chosen) is None:
+                self._accept()
+                return
+            text = chosen.insert.strip()
         if not text.strip():
             self.close()
             return
@@ -217,6 +228,26 @@ class CommandPane(RowsAbove):
             self._command_history.add(text)
         self.close()
         self._screen.run_action_spec(command.action, command.context)
+
+    def _is_abbreviated(self) -> bool:
+        """Returns whether the typed text is a single word that is not a command but has completions, such as ``ne``."""
+        from tui.actions.line.command import verbs
+
+        word, keymap = self.text, self._screen.keymap
+        if self._preview[1] or not self._candidates or word.split() != [word]:
+            return False
+        word = word.removeprefix(":").lower()
+        return bool(word) and word not in verbs(keymap) and word not in keymap.aliases
+
+    def _runnable(self, suggestion: Suggestion) -> ParsedCommand | None:
+        """Returns the command to run for the suggested completion of an abbreviated command name.
+
+        Returns ``None`` if the command is invalid or would change the cluster; those are only completed, never run.
+        """
+        from tui.actions.line.command import parse
+
+        command = parse(suggestion.insert, self._line_context())
+        return None if isinstance(command, str) or command.action.changes else command
 
     def _line_context(self) -> LineContext:
         from tui.actions.line.command import LineContext
@@ -237,7 +268,7 @@ class CommandPane(RowsAbove):
         )
 
     def _relisted(self) -> None:
-        """Recomputes the completions after a kind has been listed, keeping the selection."""
+        """Recomputes the completions after more objects have loaded, keeping the selection."""
         if self._edit is None:
             return
         at, chosen, refused = self._at, self._has_selection, self._refused
@@ -279,14 +310,14 @@ class CommandPane(RowsAbove):
         self._error_span = (-1, -1) if self._preview[1] else error_span(edit.text, line_context)
         if edit.text == self._prefill and not self._preview[1] and not self._screen.readonly:
             # Prefilled text is incomplete, not invalid.
-            self._preview, self._error_span = ("Complete the line; enter runs it.", False), (-1, -1)
+            self._preview, self._error_span = ("Complete the command, then press enter.", False), (-1, -1)
         if self._candidates and self._error_span[1] >= len(edit.text[: edit.cursor].rstrip()):
             # A word being typed, or a flag awaiting its value, is not an error yet.
             self._error_span = (-1, -1)
         self.redraw()
 
     def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
-        """Renders the candidates and the preview of what ``enter`` would do."""
+        """Renders the completions and the preview of what ``enter`` would do."""
         width, height = self._screen.size
         shown = CommandLineState(
             self.text, self._candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form
@@ -304,6 +335,11 @@ class CommandPane(RowsAbove):
             suggestion = self._candidates[self._at]
             if not suggestion.is_word:
                 message, runs = explain(suggestion.insert.strip(), self._line_context())
+        elif self._is_abbreviated():
+            suggestion = self._candidates[self._at]
+            command = self._runnable(suggestion)
+            message = command.description if command else f"Press enter or tab to complete :{suggestion.insert.strip()}"
+            runs = command is not None
         return [(row, "" if runs else "muted") for row in wrap(message, room, limit=2)] or [("", "")]
 
     def show_line(self, bar: Bar) -> None:
@@ -332,21 +368,21 @@ class CommandPane(RowsAbove):
 
 
 class CompletionCache:
-    """Objects for name completion that the current view does not track. Each kind is listed once."""
+    """Caches the objects that name completion needs but the current view does not track. Each kind is fetched once."""
 
     def __init__(self) -> None:
         self._objects: dict[Kind, Mapping[str, Any]] = {}
         self._requested: set[Kind] = set()
 
     def merged_into(self, snapshot: Snapshot) -> Snapshot:
-        """Returns the snapshot with the cached objects added, except for kinds it already lists."""
+        """Returns the snapshot with the cached objects added, except for kinds that the snapshot has already loaded."""
         more: dict[str, Any] = {
             f"{kind.value}s": objects for kind, objects in self._objects.items() if kind not in snapshot.listed
         }
         return replace(snapshot, **more) if more else snapshot
 
     def request(self, kind: Kind, screen: ScreenUi, on_loaded: Callable[[], None]) -> None:
-        """Lists a kind once, in the background, and then calls ``on_loaded``."""
+        """Fetches the objects of ``kind`` in the background, at most once, and then calls ``on_loaded``."""
         if kind not in self._requested:
             self._requested.add(kind)
             screen.start_task(self._load(kind, screen, on_loaded), f"{kind.value}s")

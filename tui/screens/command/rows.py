@@ -1,4 +1,4 @@
-"""Renders the rows above the ``:`` line: candidates, preview and error marker. Pure."""
+"""Pure functions that render the ``:`` command line and the completions, preview and error marker above it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ MAX_COMPLETIONS = 6
 
 
 class CommandLineState(Struct, frozen=True):
-    """State of the ``:`` line for rendering."""
+    """The state of the ``:`` command line that is needed to render it."""
 
     text: str
     candidates: Sequence[Suggestion]
@@ -36,7 +36,7 @@ class CommandLineState(Struct, frozen=True):
 
 
 def first_shown(state: CommandLineState) -> int:
-    """Returns the index of the first visible candidate."""
+    """Returns the index of the first completion to display, scrolled so that the selected one is visible."""
     return (
         max(0, min(state.at - MAX_COMPLETIONS + 1, len(state.candidates) - MAX_COMPLETIONS))
         if state.at >= MAX_COMPLETIONS
@@ -45,7 +45,10 @@ def first_shown(state: CommandLineState) -> int:
 
 
 def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line, str]]:
-    """Returns the rows above the command line, each with its background style. ``room`` is the line's width."""
+    """Returns the rows above the command line, each with its background style.
+
+    ``room`` is the input's width in cells.
+    """
     first = first_shown(state)
     visible = state.candidates[first : first + MAX_COMPLETIONS]
     title = visible[0].title if visible else "Commands"
@@ -65,16 +68,19 @@ def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line
 
 
 def _hints(state: CommandLineState, cells: int) -> Line:
-    pairs = [("tab", "takes" if state.candidates and state.candidates[0].is_word else "completes")]
-    pairs += [("enter", "runs"), ("^e", "form")] if state.form else [("enter", "runs")]
-    hint = keys(*pairs, ("↑", "history"), ("esc", "closes"))
+    pairs = [("tab", "accept" if state.candidates and state.candidates[0].is_word else "complete")]
+    pairs += [("enter", "run"), ("^e", "form")] if state.form else [("enter", "run")]
+    hint = keys(*pairs, ("↑", "history"), ("esc", "close"))
     tail: Line = (("   docker … works too", "muted"),)
     free = cells - line_width(hint) - 4
     return line("  ", hint, tail) if free >= line_width(tail) and not state.form else cut_line(line("  ", hint), cells)
 
 
 def marker_row(state: CommandLineState, room: int) -> Line:
-    """Returns the row that points at the error; empty if its position is unknown or scrolled out of view."""
+    """Returns a row of ``▾`` marks that point at the error in the command line below.
+
+    The row is empty if the error's position is unknown or scrolled out of view.
+    """
     start, end = state.error_span
     if start < 0:
         return ()
@@ -108,13 +114,13 @@ def _row(suggestion: Suggestion, text: str, names: int, cells: int, selected: bo
             (":", "muted"),
             *fit(_highlight_match(suggestion.text.removeprefix(":"), text.strip(), selected), names - 1),
         )
-    what = fit(((suggestion.description, "muted"),), max(0, cells - names - 12))
+    description = fit(((suggestion.description, "muted"),), max(0, cells - names - 12))
     bar: Span = (sym("cursor") if selected else " ", "accent")
-    return (bar, (" ", ""), *name, ("  ", ""), *what, (suggestion.key.rjust(6), "strong bold"), ("  ", ""))
+    return (bar, (" ", ""), *name, ("  ", ""), *description, (suggestion.key.rjust(6), "strong bold"), ("  ", ""))
 
 
 def _highlight_match(shown: str, typed: str, selected: bool) -> Line:
-    """Returns a candidate with the typed substring highlighted."""
+    """Returns a completion's text with the part that matches ``typed`` highlighted."""
     at = shown.lower().find(typed.lower()) if typed else -1
     rest = "strong bold" if selected else ""
     if at < 0:
@@ -124,7 +130,10 @@ def _highlight_match(shown: str, typed: str, selected: bool) -> Line:
 
 
 def typed_row(edit: LineEdit, ghost: str, room: int, error_span: tuple[int, int]) -> Line:
-    """Renders the line with its cursor; ``ghost`` is the text that the selected candidate would append."""
+    """Renders the ``:`` command line with its cursor.
+
+    ``ghost`` is the rest of the selected completion, shown dimmed after the typed text.
+    """
     before, at, after = edit.parts
     typed, before = before, before[-room:]
     return line(
@@ -138,7 +147,7 @@ def typed_row(edit: LineEdit, ghost: str, room: int, error_span: tuple[int, int]
 
 
 def _marked(part: str, offset: int, error_span: tuple[int, int]) -> Line:
-    """Styles the part of the line that starts at ``offset``, underlining the error."""
+    """Styles ``part``, which starts at ``offset`` in the command line, underlining any of it within ``error_span``."""
     start, end = (max(0, min(len(part), position - offset)) for position in error_span)
     if error_span[0] < 0 or start >= end:
         return ((part, "strong bold"),)

@@ -22,7 +22,10 @@ _MAX_REBASES = 3
 
 
 def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send: Callable[[], None]) -> None:
-    """Merges a form with a concurrent change and resends it. Asks the user if both changed the same value."""
+    """Merges someone else's change to the edited object into the form, and submits the form again.
+
+    If both changed the same value, a dialog asks the user which to keep.
+    """
     merged = merge(form, outcome)
     if merged is None:
         screen.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
@@ -43,7 +46,10 @@ def resolve(screen: ScreenUi, form: Form, outcome: Outcome, is_open: bool, send:
 
 
 class ConflictDialog(Dialog):
-    """The default button keeps the draft; sending needs a choice for each conflict."""
+    """Dialog for fields that both the user and someone else changed; the user picks which value to keep for each.
+
+    The default button keeps the form as a draft; sending requires a choice for each conflict.
+    """
 
     docked = False
     tone = "warn"
@@ -72,7 +78,7 @@ class ConflictDialog(Dialog):
         return False
 
     def title(self) -> str:
-        return f"{self._name} was changed meanwhile"
+        return f"{self._name} was changed while you were editing"
 
     def note(self) -> str:
         return "nothing has been sent"
@@ -81,19 +87,23 @@ class ConflictDialog(Dialog):
         read = self._merge.form.gathered.original
         rows: list[Line] = [
             BLANK,
-            cut_line(line(("you read    ", "muted"), f"version {read.version if read is not None else 0:,}"), cells),
-            cut_line(line(("now         ", "muted"), f"version {self._merge.now.version:,}"), cells),
+            cut_line(line(("original    ", "muted"), f"version {read.version if read is not None else 0:,}"), cells),
+            cut_line(line(("current     ", "muted"), f"version {self._merge.now.version:,}"), cells),
         ]
         if self._engine_error:
-            rows.append(cut_line(line(("engine says ", "muted"), self._engine_error), cells))
+            rows.append(cut_line(line(("engine      ", "muted"), self._engine_error), cells))
         widths = _widths(cells)
         if self._conflicts:
-            rows += [BLANK, _heading("Both changed", "choose one for each", cells), _row(_HEADERS, widths, "faint")]
+            rows += [
+                BLANK,
+                _heading("Changed on both sides", "choose one for each", cells),
+                _row(_HEADERS, widths, "faint"),
+            ]
             for number, row in enumerate(self._rows[: self._conflicts]):
                 rows += self._conflict(number, row, widths, cells)
         others = self._rows[self._conflicts :]
         if others:
-            rows += [BLANK, _heading("Only one changed", "merged automatically", cells)]
+            rows += [BLANK, _heading("Changed on one side", "merged automatically", cells)]
             if not self._conflicts:
                 rows.append(_row(_HEADERS, widths, "faint"))
             for row in others:
@@ -121,7 +131,7 @@ class ConflictDialog(Dialog):
         base = line((sym("cursor") if selected else " ", "accent"), " ", shown)
         lines = [tuple((t, f"{s} on_sel") for t, s in cut_line(base, cells)) if selected else base]
         if row.renamed:
-            text = f"{row.key} is used twice: {self._key('both')} takes both, yours as {row.renamed}"
+            text = f"{row.key} is used twice: {self._key('both')} keeps both, yours as {row.renamed}"
             lines.append(cut_line(((" " * (2 + widths[0]) + text, "muted"),), cells))
         return lines
 
@@ -139,11 +149,11 @@ class ConflictDialog(Dialog):
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        pairs = [pair for pair in self._screen.keymap.own.pairs(("conflict",)) if pair[0] != self._key("send")]
+        pairs = [pair for pair in self._screen.keymap.mode_keys.pairs(("conflict",)) if pair[0] != self._key("send")]
         return (*pairs, (self._screen.keymap.key("back") or "esc", "back"))
 
     def press(self, key: str, character: str | None) -> bool:
-        action = self._screen.keymap.own.find(key, ("conflict",))
+        action = self._screen.keymap.mode_keys.find(key, ("conflict",))
         steps = action is not None and action.id in ("conflict.down", "conflict.up")
         # The form's send key opened this dialog; a double press must not send a merge that nobody has reviewed.
         unseen = action is not None and action.id == "conflict.send" and not self._conflicts
@@ -153,7 +163,7 @@ class ConflictDialog(Dialog):
         return True
 
     def _key(self, name: str) -> str:
-        return self._screen.keymap.own.shown(f"conflict.{name}")
+        return self._screen.keymap.mode_keys.shown(f"conflict.{name}")
 
     def act(self, name: str) -> bool:
         own = self.acts.get(name)
@@ -163,7 +173,7 @@ class ConflictDialog(Dialog):
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        """Actions by ID."""
+        """The dialog's handlers by action ID."""
         return {
             "conflict.down": lambda: self._step(1),
             "conflict.up": lambda: self._step(-1),
@@ -189,7 +199,7 @@ class ConflictDialog(Dialog):
 
     def on_button(self, act: str) -> None:
         if act == "go" and self._unresolved:
-            keys = f"{self._key('theirs')} takes theirs, {self._key('yours')} yours"
+            keys = f"{self._key('theirs')} keeps theirs, {self._key('yours')} keeps yours"
             self._screen.hint(f"{plural(self._unresolved, 'choice')} left: {keys}")
             self.at = 0
             return
@@ -200,7 +210,7 @@ class ConflictDialog(Dialog):
             self._screen.hint("kept as a draft, nothing was sent")
 
 
-_HEADERS = ("VALUE", "YOU READ", "NOW", "YOURS", "TAKES")
+_HEADERS = ("VALUE", "ORIGINAL", "THEIRS", "YOURS", "KEEP")
 
 
 def _widths(cells: int) -> tuple[int, ...]:

@@ -1,4 +1,6 @@
-"""Opens the form for a new network from wherever its name was typed, and returns there afterwards."""
+"""Opens the new-network form from a field or command line that names a missing network, and returns
+there afterwards.
+"""
 
 from __future__ import annotations
 
@@ -16,23 +18,29 @@ from tui.screens.protocol import ScreenUi
 
 @dataclass(slots=True)
 class CreateAndReturn:
-    """A network form that returns to its origin; kept in ``ScreenUi.create_and_return``."""
+    """Remembers where to return after the user creates a missing network from another form or the command line.
+
+    Stored in ``ScreenUi.create_and_return``.
+    """
 
     screen: ScreenUi
     location: Location
-    """Location of the form, including the Docker command that fills it."""
+    """Location of the new-network form, including the Docker command that prefills it."""
     created: Callable[[str], None]
-    """Called with the network's name after returning."""
+    """Called with the new network's name once the user is back on the page that opened the network form."""
     cancelled: Callable[[], None]
-    """Called after returning without creating a network."""
+    """Called if the user leaves the network form and returns to the previous page without creating a network."""
     origin: Location | None = None
     form: Form | None = None
-    """Set once the form is open."""
+    """The new-network form; ``None`` until it has opened."""
     draft: Values = field(default_factory=dict)
-    """An earlier draft that the command replaced in the form."""
+    """The values that the new-network form held before it was prefilled with the missing network's name."""
 
     def opened(self, location: Location, form: Form) -> None:
-        """Attaches to its form when that opens; gives up if a different form opens."""
+        """Called when any form opens. Stores the form if it is the expected new-network form.
+
+        If a different form opens after that, the user is no longer taken back to the original page.
+        """
         if self.form is None and location == self.location:
             self.form, self.draft = form, form.values_before_fill
             send = self.screen.keymap.key("form.send")
@@ -41,7 +49,10 @@ class CreateAndReturn:
             self.closed()
 
     def closed(self) -> None:
-        """Abandons the return if the form was left without creating a network."""
+        """Called when the network form closes without creating a network.
+
+        Clears ``ScreenUi.create_and_return``, and calls ``cancelled`` if the user is back on the page they came from.
+        """
         if self.form is None or self.screen.nav.location.view == "help":
             return
         self.screen.create_and_return = None
@@ -49,7 +60,10 @@ class CreateAndReturn:
             self.screen.call_later(self.cancelled)
 
     def finished(self, outcome: Outcome) -> bool:
-        """Returns to the origin with the new network; ``False`` if going back would lead elsewhere."""
+        """Returns to the page that opened the network form, and calls ``created`` with the new network's name.
+
+        Returns ``False``, and does nothing, if that page is no longer the previous one.
+        """
         if self.screen.nav.parent() != self.origin:
             return False
         self.screen.create_and_return = None
@@ -61,7 +75,10 @@ class CreateAndReturn:
 def create_network(
     screen: ScreenUi, name: str, created: Callable[[str], None], cancelled: Callable[[], None] = lambda: None
 ) -> None:
-    """Opens the form of a new overlay network with its name filled in."""
+    """Opens the form for creating an overlay network called ``name``, and returns to the current page afterwards.
+
+    Then calls ``created`` with the network's name, or ``cancelled`` if the user left the form.
+    """
     line = quoting.join(["docker", "network", "create", "--driver", "overlay", name])
     flow = CreateAndReturn(screen, form_location("network-create", line=line), created, cancelled)
     screen.create_and_return = flow

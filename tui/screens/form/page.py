@@ -34,7 +34,7 @@ from tui.forms.draw import (
 from tui.forms.fields import all_fields
 from tui.forms.keys import HANDLERS, modes, type_key
 from tui.forms.model import Form, new_form
-from tui.forms.registry import BY_WORDS, form, form_location, split_argument
+from tui.forms.registry import BY_SUBCOMMAND, form, form_location, split_argument
 from tui.forms.spec import FormSpec, FormView
 from tui.forms.values import pasted_line
 from tui.frame import tabs, titles
@@ -68,10 +68,11 @@ _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 
 
 class FormPage(OwnKeysPage):
-    """Shows the form of a location.
+    """Page that shows a form.
 
-    The location's argument holds the form ID and a Docker command that fills it; its scope is the edited object. Drafts
-    are saved after each key press, so that a dropped SSH session loses nothing.
+    The location's ``argument`` contains the form ID and optionally a Docker command that prefills the form; its
+    ``scope`` is the edited object. Drafts are saved after each key press, so that no input is lost if the SSH session
+    drops.
     """
 
     def __init__(self, location: Location) -> None:
@@ -79,7 +80,7 @@ class FormPage(OwnKeysPage):
         self.location = location
         self.form: Form | None = None
         self.drafts: dict[DraftKey, Form] = {}
-        """Unsent forms that the user left during this run."""
+        """Drafts of the forms that the user closed without submitting during this run."""
         self.stored = Drafts(None)
         """Drafts on disk."""
         self._key: DraftKey = ("", "", ())
@@ -92,7 +93,7 @@ class FormPage(OwnKeysPage):
         self._warned = False
         """True once the user was told that drafts cannot be saved."""
         self._side_only = False
-        """True while the right column replaces the fields, on a narrow screen."""
+        """Whether the side panel is shown instead of the fields, on a narrow screen."""
         self._drawn = RenderedFields((), (), (0, 0))
         self.rule = TitleRule(id="form-title")
         self.sections = LinesView(id="form-sections", margin=0)
@@ -116,7 +117,7 @@ class FormPage(OwnKeysPage):
     # Opening and leaving
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Opens a new form, or its draft."""
+        """Opens the location's form, restoring its draft if there is one."""
         screen, session = self.ui, self.ui.session
         name, filled = split_argument(location)
         key = (session.endpoint or session.context, name, location.scope)
@@ -138,12 +139,12 @@ class FormPage(OwnKeysPage):
         self._side_only = False
         self.form = draft = self.drafts.pop(self._key, None)
         if draft is not None:
-            draft.ctx, draft.keys = ctx, screen.keymap.own
+            draft.ctx, draft.keys = ctx, screen.keymap.mode_keys
             draft.relist()
             return
         spec = form(name)
         spec = spec.for_cluster(spec, ctx.snapshot)
-        self.form = new_form(spec, ctx, screen.cluster.engine, screen.keymap.own)
+        self.form = new_form(spec, ctx, screen.cluster.engine, screen.keymap.mode_keys)
         if self.location.scope:
             self.form.object_name = name_of(ctx.snapshot, self.location.scope[-1])
         self._restoring = self.stored.read(self._key)
@@ -152,7 +153,7 @@ class FormPage(OwnKeysPage):
         self.load_data()
 
     def _restore(self, current: Form) -> None:
-        """Restores the draft from disk and focuses a secret that must be re-entered."""
+        """Fills the form from its saved draft, if any. Secrets are not saved, so the first secret field is focused."""
         draft, self._restoring = self._restoring, None
         if draft is None:
             return
@@ -162,11 +163,11 @@ class FormPage(OwnKeysPage):
             current.go(name)
 
     def load_data(self, *, reload: bool = False) -> None:
-        """Requests the form's data from the engine."""
+        """Starts fetching the data that the form needs from the engine, such as the object being edited."""
         if self.form is not None and self.form.spec.gather is not None:
             self.ui.start_task(self._gather(self.form), "form")
         elif reload:
-            self.ui.hint("this form has nothing to read again")
+            self.ui.hint("this form has nothing to reload")
 
     async def _gather(self, current: Form) -> None:
         gathered = await current.spec.gathered(self.ui.cluster, self.location.scope)
@@ -195,20 +196,19 @@ class FormPage(OwnKeysPage):
             self._show()
 
     def close(self) -> None:
-        """Keeps a draft."""
+        """Stores the unsubmitted form as a draft."""
         self.stash_draft()
         if self.ui.create_and_return is not None:
             self.ui.create_and_return.closed()
 
     def adapt(self, shape: Layout) -> None:
-        """Redraws the form for a new layout."""
         super().adapt(shape)
         self._show()
 
     # Drafts
 
     def stash_draft(self) -> None:
-        """Puts the form aside until it is opened again."""
+        """Stores the form as a draft until it is reopened."""
         self.save_draft()
         if self.form is not None and (self.form.touched or self.form.sending):
             self.form.draft_since = self.form.draft_since or self.form.ctx.now
@@ -229,10 +229,10 @@ class FormPage(OwnKeysPage):
         self.stored.write(self._key, draft_of(current, current.draft_since or current.ctx.now))
         if self.stored.problem and not self._warned:
             self._warned = True
-            self.ui.hint(f"the draft cannot be saved: {self.stored.problem}")
+            self.ui.hint(f"cannot save the draft: {self.stored.problem}")
 
     def on_unmount(self) -> None:
-        """Saves the draft when the program ends, perhaps because the terminal was lost."""
+        """Saves the draft on exit, including an exit caused by a closed terminal."""
         self.save_draft()
 
     @property
@@ -244,7 +244,7 @@ class FormPage(OwnKeysPage):
         self.save_draft()
         title = current.spec.title.capitalize()
         if self.stored.problem or self.ui.session.journal is None:
-            return f"{title}: not sent; it is lost when you quit."
+            return f"{title}: not sent; it will be lost if you quit."
         secrets = ", without its secrets" if draft_of(current, 0.0).redacted_fields else ""
         return f"{title}: not sent; kept as a draft{secrets}."
 
@@ -252,39 +252,40 @@ class FormPage(OwnKeysPage):
 
     @property
     def pane(self) -> str:
-        """The form pane, which receives all keys."""
         return "form"
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """The form's active key modes."""
         if self.form is None:
             return ()
         return (*(("form.checks",) if self._side_only and not self.wide else ()), *modes(self.form))
 
     @property
     def typing(self) -> bool:
-        """True while a form is open."""
+        """Whether letter keys are text input rather than shortcuts; true while a form is open."""
         return self.form is not None
 
     @property
+    def keeps_input(self) -> bool:
+        """Whether leaving the page preserves the user's input; always true, since a draft is saved."""
+        return True
+
+    @property
     def targets(self) -> tuple[Key, ...]:
-        """The edited object."""
         return self.location.scope[-1:]
 
     @property
     def interest(self) -> Interest:
-        """The kinds that checks and completions use."""
+        """The object kinds needed for validation and completion."""
         own = self.form.spec.verb.needs if self.form is not None else frozenset()
         return Interest(_VALIDATED_KINDS | {Kind.TASK} | ALWAYS | own)
 
     def focus_pane(self) -> None:
-        """Focuses the fields."""
         self.fields.focus()
 
     @property
     def acts(self) -> Mapping[str, Callable[[], object]]:
-        """Actions by ID."""
+        """The page's handlers by action ID."""
         current = self.form
         if current is None:
             return {}
@@ -306,11 +307,17 @@ class FormPage(OwnKeysPage):
         }
 
     def type_key(self, key: str, character: str | None) -> bool:
-        """Types into the form; consumes every key except ``escape``."""
+        """Passes a key press to the focused field and returns whether it was consumed.
+
+        An open form consumes every key except an ``escape`` that the field does not handle.
+        """
         return self.form is not None and (type_key(self.form, key, character) or key != "escape")
 
     def after_key(self) -> None:
-        """Opens the form for a requested new network, redraws, and schedules saving the draft."""
+        """Redraws the form and schedules a draft save.
+
+        If the user has just chosen to create a missing network, opens the network form.
+        """
         current = self.form
         if current is not None and current.to_create is not None:
             self._create(current)
@@ -330,7 +337,7 @@ class FormPage(OwnKeysPage):
         create_network(self.ui, suggestion.creates, created)
 
     def footer(self, width: int) -> Line | None:
-        """Returns the form's key hints, except those that reveal a column or section that is already visible."""
+        """Returns the form's key hints for the footer. Which keys are listed depends on whether the layout is wide."""
         current = self.form
         if current is None:
             return None
@@ -350,12 +357,11 @@ class FormPage(OwnKeysPage):
         (self.side if self.wide or self._side_only else self.fields).move(step)
 
     async def _open_editor(self, current: Form) -> None:
-        """Opens the form's text in the user's editor."""
         from tui.terminal.editor import EditorError, edit_text  # seldom needed
 
         field = current.text_field
         if field is None:
-            self.ui.hint("this form has no text of several lines")
+            self.ui.hint("this form has no multi-line text field")
             return
         text = current.view.text(field.name).encode("utf-8", "surrogateescape")
         name, secret = current.view.text(current.spec.essentials[0]), field.flag is not None and field.flag.secret
@@ -365,7 +371,7 @@ class FormPage(OwnKeysPage):
             self.ui.show_message(str(error), bad=True)
             return
         if edited == text:
-            self.ui.hint("the text is as it was")
+            self.ui.hint("the text is unchanged")
             return
         current.set(field.name, (edited.decode("utf-8", "surrogateescape"),))
         current.go(field.name)
@@ -374,7 +380,7 @@ class FormPage(OwnKeysPage):
     # Docker commands
 
     def paste(self, text: str) -> bool:
-        """Fills the form from a docker command; pastes any other text into the field."""
+        """Prefills the form if the text is a Docker command; otherwise pastes it into the focused field."""
         current = self.form
         if current is None:
             return False
@@ -388,9 +394,9 @@ class FormPage(OwnKeysPage):
         return True
 
     def fill_line(self, text: str) -> bool:
-        """Fills this form, or the form for the command's verb.
+        """Fills this form from a docker command, or opens the form for that command's subcommand.
 
-        Returns ``False`` if the text is not a Docker command.
+        Returns ``False`` if the text is not a docker command.
         """
         current, screen = self.form, self.ui
         pasted = pasted_line(text, current.environment if current is not None else None)
@@ -399,7 +405,7 @@ class FormPage(OwnKeysPage):
         request = pasted.request
         commands = separate_commands(text)
         if isinstance(commands, tuple) and len(commands) > 1:
-            refused = f"{len(commands)} commands do not fit into one form: here they run one after the other."
+            refused = f"A form takes one command, not {len(commands)}; the command line runs them in order."
             screen.command.open(text, refused=refused)
         elif request is None:
             screen.show_message(f"{pasted.errors[0].message} {pasted.errors[0].instead}".strip(), bad=True)
@@ -407,8 +413,8 @@ class FormPage(OwnKeysPage):
             pass
         elif pasted.words == current.spec.verb.words and not current.spec.edits:
             current.fill_request(request)
-            self._hint_undo("filled in from the line")
-        elif (name := BY_WORDS.get(pasted.words)) is None:
+            self._hint_undo("filled in from the command")
+        elif (name := BY_SUBCOMMAND.get(pasted.words)) is None:
             screen.show_message(f"docker {' '.join(pasted.words)} has no form: paste it at the : line.", bad=True)
         else:
             key_of = form(name).key_of
@@ -420,7 +426,10 @@ class FormPage(OwnKeysPage):
         return True
 
     def _fill_edit(self, current: Form, request: Request) -> bool:
-        """Applies an update command to an edit of the same object, once that has loaded."""
+        """Fills an edit form from a docker update command, as soon as the edited object has loaded.
+
+        Returns ``False`` if this is not the edit form of the object that the command names.
+        """
         edit = current.spec.edit
         if edit is None or edit.fill is None or edit.key_of is None:
             return False
@@ -435,11 +444,11 @@ class FormPage(OwnKeysPage):
             self.ui.show_message(values, bad=True)
         else:
             current.fill(values)
-            self._hint_undo("filled in from the line")
+            self._hint_undo("filled in from the command")
         return True
 
     def _hint_undo(self, what: str) -> None:
-        self.ui.hint(f"{what}; {self.ui.keymap.key('form.as-read')} undoes it")
+        self.ui.hint(f"{what}; {self.ui.keymap.key('form.as-read')} to undo")
 
     def copy_line(self) -> None:
         """Copies the equivalent Docker command."""
@@ -461,12 +470,12 @@ class FormPage(OwnKeysPage):
             current.fill(current.initial_values)
             current.go(current.spec.essentials[0])
             current.draft_since = 0.0
-            self._hint_undo("started over")
+            self._hint_undo("form reset")
 
     # Sending
 
     def send(self) -> None:
-        """Sends the form, or goes to its first error."""
+        """Submits the form or, if it is invalid, focuses the first field with an error."""
         current, screen = self.form, self.ui
         if current is None or current.sending:
             return
@@ -474,7 +483,7 @@ class FormPage(OwnKeysPage):
         current.refused = None
         if validation.missing:
             current.go(validation.missing[0])
-            screen.hint(f"{all_fields(spec)[validation.missing[0]].label} is needed")
+            screen.hint(f"{all_fields(spec)[validation.missing[0]].label} is required")
         elif validation.errors:
             if not current.next_error():
                 screen.show_message(validation.errors[0].message, bad=True)
@@ -500,7 +509,10 @@ class FormPage(OwnKeysPage):
             )
 
     def _ended(self, flow: ChangeFlow, view: FormView, scope: tuple[Key, ...]) -> None:
-        """Plans the follow-up change, if any, unless the context has been switched."""
+        """After the form's change has completed, starts its ``FormSpec.follow_up`` request, if it has one.
+
+        Does nothing if the user has switched to another Docker context.
+        """
         following = view.spec.follow_up(view)
         if following is not None and self.ui.change_flow is flow:
             flow.request(following, scope)
@@ -510,10 +522,10 @@ class FormPage(OwnKeysPage):
         self._show()
 
     def _refused(self, current: Form, message: str, flag: str, original: str) -> None:
-        """Shows the error at its field, adding the engine's original error if the message omits it."""
+        """Shows why the submitted form was rejected, at the field concerned, along with the engine's own error."""
         current.sending = False
         bare = _RPC.sub("", original).strip().rstrip(".").lower()
-        engine = f"the engine: {original}" if original and bare not in message.lower() else ""
+        engine = f"engine error: {original}" if original and bare not in message.lower() else ""
         current.refuse(message, flag, engine)
         if self.form is not current:
             self.ui.show_message(f"{message} The form is kept as a draft.", bad=True)
@@ -535,7 +547,7 @@ class FormPage(OwnKeysPage):
         resolve(self.ui, current, outcome, self.form is current, send)
 
     def _done(self, current: Form, outcome: Outcome) -> None:
-        """Deletes the draft and shows the result."""
+        """After the engine accepts the form's request, deletes the draft and navigates to the new or edited object."""
         current.sending = False
         for key in [key for key, draft in self.drafts.items() if draft is current]:
             del self.drafts[key]
@@ -558,7 +570,7 @@ class FormPage(OwnKeysPage):
 
     @property
     def wide(self) -> bool:
-        """True where all three columns fit."""
+        """Whether the page is wide enough to show the section list, the fields and the side panel side by side."""
         return self.size.width >= THREE_COLUMN_WIDTH
 
     def _show(self) -> None:
@@ -575,19 +587,19 @@ class FormPage(OwnKeysPage):
         self.ui.focus_moved()
 
     def _key_of(self, name: str) -> str:
-        return self.ui.keymap.own.shown(f"form.{name}")
+        return self.ui.keymap.mode_keys.shown(f"form.{name}")
 
     def _show_title(self, current: Form, ctx: RenderContext) -> None:
         spec, since = current.spec, current.draft_since
         steps = [current.object_name, spec.title]
         if self.wide:
             steps.insert(0, tabs.title(spec.view))
-            note = f"draft of {clock(since, ctx.now)}  {self._key_of('anew')} starts over   " if since else ""
+            note = f"draft from {clock(since, ctx.now)}  {self._key_of('anew')} reset   " if since else ""
             keys = f"{self._key_of('send')} {spec.button.lower()}   {self.ui.keymap.key('back')} leave"
-            right = line((note, "accent"), f"{keys}, keeps a draft")
+            right = line((note, "accent"), f"{keys} (keeps draft)")
         else:
             steps.append(current.group.title)
-            note = f"draft  {self._key_of('anew')} starts over   " if since else ""
+            note = f"draft  {self._key_of('anew')} reset   " if since else ""
             pages = len(current.groups)
             number = f"{current.page + 1} of {pages}   {self._key_of('section')} next" if pages > 1 else ""
             right = line((note, "accent"), number) if note or number else ()
@@ -621,7 +633,7 @@ class FormPage(OwnKeysPage):
     def _show_command(self, current: Form) -> None:
         width, height = self.size
         areas = regions(width, height)
-        keys = titles.keys((self._key_of("copy"), "copies"), (self._key_of("text"), "edits as text"))
+        keys = titles.keys((self._key_of("copy"), "copy"), (self._key_of("text"), "edit as text"))
         joints = {areas[f"form-line-{side}"].x: "┴" for side in ("left", "right")} if self.wide else {}
         self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, joints=joints)
         room = areas["form-equal"].height - 1
@@ -630,7 +642,6 @@ class FormPage(OwnKeysPage):
         self.equal.show([*rows, button_row(current, self.ui.session.mark, width)])
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
-        """Redraws the form for the new width."""
         message.stop()
         self._show()
 
@@ -653,14 +664,14 @@ class FormPage(OwnKeysPage):
 
 
 def _list_with(spec: FormSpec, location: Location, outcome: Outcome) -> Location:
-    """Returns the form's list with the cursor on the object that was edited or created."""
+    """Returns the location of the form's list, with the cursor on the edited or created object."""
     kind = TABLES[spec.view].kind
     created = Key(kind, outcome.ids[0]) if outcome.ids and kind is not None else None
     return Location(spec.view, cursor=location.scope[-1] if spec.edits and location.scope else created)
 
 
 def _foot(current: Form, cells: int) -> list[Line]:
-    """Draws the legend and notes below the first page."""
+    """Renders the legend and notes below the fields of the form's first page."""
     if current.page and not current.only_changed:
         return []
     original = current.gathered.original
@@ -670,7 +681,10 @@ def _foot(current: Form, cells: int) -> list[Line]:
 
 
 def regions(width: int, height: int) -> dict[str, Region]:
-    """Returns the layout: three columns or only the fields, with the Docker command and the button below."""
+    """Returns the form page's regions by widget ID: three columns, or only the fields if the page is narrow.
+
+    The equivalent docker command and the submit button are at the bottom.
+    """
     foot = 7 if height >= SPACIOUS_HEIGHT else 5 if height >= 16 else 3
     body = max(1, height - foot - 1)
     equal = {

@@ -1,4 +1,4 @@
-"""Dialog that confirms joining a machine that failed a check."""
+"""Dialog that asks whether a machine should join the swarm despite a failed check."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tui.text.span import BLANK, Line
 
 
 class JoinAnyway(Dialog):
-    """Confirmation dialog; Cancel has the focus."""
+    """Dialog that asks whether a machine should join the swarm despite its failed checks. Cancel has the focus."""
 
     docked = False
     tone = "warn"
@@ -29,7 +29,7 @@ class JoinAnyway(Dialog):
         return f"Join {self._row.name} anyway?"
 
     def note(self) -> str:
-        return "nothing has been done yet"
+        return "nothing has been changed yet"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         out: list[Line] = [BLANK]
@@ -43,7 +43,7 @@ class JoinAnyway(Dialog):
         return (Button("Cancel", "cancel"), Button("Join anyway", "go"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancels"), ("tab", "moves"))
+        return (("esc", "cancel"), ("tab", "move"))
 
     def on_button(self, act: str) -> None:
         self._screen.dialog.close()

@@ -1,4 +1,4 @@
-"""Page for entering, checking and joining machines. ``backends.joining.join_queue`` does the work."""
+"""Page for adding machines to the swarm over SSH. ``backends.joining.join_queue`` checks and joins them."""
 
 from __future__ import annotations
 
@@ -32,27 +32,32 @@ if TYPE_CHECKING:
 
 
 class JoinPage(OwnKeysPage, FactsPage):
-    """Keys go to the input line while a machine is being typed, else to the list, which lasts for the session."""
+    """Page for adding machines to the swarm.
+
+    Keys go to the input line while a machine is being entered, otherwise to the list of machines. The list persists for
+    the session.
+    """
 
     MARGIN = 0
     NEEDS = frozenset({Kind.NODE, Kind.ENGINE})
-    """Nodes and their engines: ports are tested against the reachable ones."""
+    """The page needs the nodes and their engines, because a new machine's ports are tested against the reachable nodes.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
         self._session: Session | None = None
         self.queue: JoinQueue | None = None
-        """The join candidates; ``None`` if machines cannot be joined from here."""
+        """The machines queued to join; ``None`` if joining is unavailable in this session."""
         self._unavailable = ""
-        """Reason why machines cannot join from here."""
+        """Why joining is unavailable in this session."""
         self._at = 0
         self._edit: LineEdit | None = LineEdit()
-        """The machine being typed; ``None`` while the list has focus."""
+        """The input line for adding a machine; ``None`` while the list has focus."""
         self._problem = ""
         self._announced: dict[int, str] = {}
-        """Last announced status of each machine."""
+        """The join status last reported to the user, by machine ID, so that each status is reported only once."""
         self._first = 0
-        """Line number of the first machine."""
+        """Index of the line on which the first machine is listed."""
 
     @property
     def _rows(self) -> tuple[JoinCandidate, ...]:
@@ -66,7 +71,7 @@ class JoinPage(OwnKeysPage, FactsPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Shows the list as it was left; the location's argument is a machine to add."""
+        """Shows the page with the machines entered earlier. ``location.argument``, if set, is a machine to add."""
         self.location, self._ctx = location, ctx
         session = self.ui.session
         if session is not self._session:
@@ -83,7 +88,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         screen = self.ui
         try:
             if screen.session.host_connector is None:
-                raise Unreachable("This session has no SSH to other machines.")
+                raise Unreachable("This session has no SSH access to other machines.")
             changer = screen.change_flow.changer
             sender = RemoteChangeSender(changer.journal, changer.context, changer.readonly)
             self.queue = JoinQueue(screen.cluster, screen.session.host_connector(), sender)
@@ -94,12 +99,12 @@ class JoinPage(OwnKeysPage, FactsPage):
             self._unavailable = f"{error} {error.hint}".strip()
 
     def _pending(self) -> tuple[str, ...]:
-        """Returns the names of the machines whose join has no result yet, for the header."""
+        """Returns the names of the machines that are still joining, for the header."""
         same = self._session is self.ui.session
         return tuple(row.name for row in self.queue.pending) if same and self.queue is not None else ()
 
     def _changed(self) -> None:
-        """Redraws after a change, and announces each finished join once, even on other pages."""
+        """Redraws after the join queue changes, and reports each finished join once, even on other pages."""
         for row in self._rows:
             if row.progress is not None and self._announced.get(row.id) != row.status:
                 self._announced[row.id] = row.status
@@ -130,7 +135,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         return False
 
     def expects_question(self, question: Question) -> bool:
-        """True for SSH prompts about a machine that was entered here, or about one of its jump hosts."""
+        """Returns whether an SSH login prompt is for a machine being checked on this page, or for its jump host."""
         hosts = {login.rpartition("@")[2] for login in (self.queue.checking if self.queue is not None else ())}
         about = f"{question.what} {question.wanted_by} {question.via}"
         return any(host and host in about for host in hosts)
@@ -140,7 +145,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         without = pending if "join.pending" in self.modes else frozenset()
         leave = "" if "join.back" in self.modes else "back"
         ready = sum(row.status == "ready" for row in self._rows)
-        join = f"join all {ready} that are ready" if ready > 1 else "join"
+        join = f"join {ready} ready machines" if ready > 1 else "join"
         return self.mode_footer(width, labels={"join.go": join}, without=without, leave=leave)
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
@@ -171,7 +176,11 @@ class JoinPage(OwnKeysPage, FactsPage):
         return self._edit is not None and self.queue is not None
 
     def wants(self, action: ActionSpec) -> bool:
-        """Digit keys switch views unless the current row has a fix with that number."""
+        """Returns whether a key's action applies to the selected machine.
+
+        For example, a digit key applies only if the machine has a suggested fix with that number; other digits switch
+        views.
+        """
         row = self._row
         if action.mode == "join.mend":
             return row is not None and int(action.id.rpartition("-")[2]) <= len(fixes(row))
@@ -208,7 +217,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         self.ui.focus_moved()
 
     def paste(self, text: str) -> bool:
-        """Pastes one machine, or adds several that are separated by whitespace."""
+        """Inserts a single pasted host into the input, or adds several whitespace-separated hosts to the list."""
         if self._edit is None or is_docker_text(text):
             return False
         hosts = text.split()
@@ -258,7 +267,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         self._edit = LineEdit()
 
     def _add(self, text: str) -> bool:
-        """Adds ``[USER@]HOST [worker|manager]``; returns whether it was valid."""
+        """Adds a machine, given as ``[USER@]HOST [worker|manager]``. Returns whether the text was valid."""
         if self.queue is None:
             return False
         role = "worker"
@@ -301,7 +310,10 @@ class JoinPage(OwnKeysPage, FactsPage):
             self.ui.copy(fixes(self._row)[number - 1], "the command")
 
     def _join(self) -> None:
-        """Joins all ready machines, or the one under the cursor after confirmation if its checks failed."""
+        """Joins all ready machines to the swarm.
+
+        If the selected machine failed its checks, offers to join it anyway.
+        """
         queue, row, screen = self.queue, self._row, self.ui
         if queue is None or row is None:
             return
@@ -309,11 +321,11 @@ class JoinPage(OwnKeysPage, FactsPage):
             screen.show_message(str(ReadOnly(screen.readonly)), bad=True)
             return
         ready = [one for one in self._rows if one.status == "ready"]
-        if row.status == "asking":
+        if row.status == "checking":
             queue.join(row.id)
         elif row.status in ("ended", "failed"):
             queue.check(row.id)
-        elif row.status == "mend":
+        elif row.status == "failed checks":
             screen.dialog.open(JoinAnyway(screen, row, lambda: queue.join(row.id)))
         elif ready:
             for candidate in ready:

@@ -1,4 +1,7 @@
-"""``:tokens``: shows join tokens and the unlock key, one at a time for half a minute; also copies and rotates them."""
+"""``:tokens``: shows, copies and rotates join tokens and the unlock key.
+
+One secret is shown at a time, for 30 seconds.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,16 @@ from backends.errors import BackendError
 from backends.model import Kind
 from backends.quoting import command_line
 from tui.actions.swarm import leave_line
-from tui.details.machines.tokens import MANAGER, SHOWN_FOR, UNLOCK, WORKER, Secrets, copied, secret_of, tokens_rows
+from tui.details.machines.tokens import (
+    MANAGER,
+    SHOWN_FOR,
+    UNLOCK,
+    WORKER,
+    RevealedToken,
+    clipboard_text,
+    secret_of,
+    tokens_rows,
+)
 from tui.locations import Location
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
@@ -24,14 +36,14 @@ _ROTATES = {
 
 
 class TokensPage(OwnKeysPage, FactsPage):
-    """A secret is fetched only when it is shown, and discarded when it is hidden."""
+    """Page for the join tokens and the unlock key. Each is fetched when revealed and discarded when hidden."""
 
     TITLE = "Swarm tokens"
     NEEDS = frozenset({Kind.NODE})
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
-        self.secrets = Secrets()
+        self.secrets = RevealedToken()
 
     def rows(self, ctx: RenderContext, width: int) -> list[Line]:
         return tokens_rows(self.secrets, ctx, width)
@@ -50,19 +62,22 @@ class TokensPage(OwnKeysPage, FactsPage):
         super().close()
 
     def _hide(self) -> None:
-        if self.secrets != Secrets():
-            self.secrets = Secrets()
+        if self.secrets != RevealedToken():
+            self.secrets = RevealedToken()
             self._show()
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        return ((f"{self.ui.keymap.own.shown('tokens.hide')} hides", "muted"),) if self.secrets.which else ()
+        return ((f"{self.ui.keymap.mode_keys.shown('tokens.hide')} hide", "muted"),) if self.secrets.which else ()
 
     def footer(self, width: int) -> Line | None:
         return self.mode_footer(width, leave="" if self.secrets.which else "back")
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Modes of a manager; with autolock there is one more secret."""
+        """Names of the active groups of key bindings; empty unless the connected node is a manager.
+
+        The bindings for the unlock key are included only if autolock is on.
+        """
         snapshot = self._ctx.snapshot if self._ctx is not None else None
         if snapshot is None or not snapshot.is_manager:
             return ()
@@ -106,20 +121,20 @@ class TokensPage(OwnKeysPage, FactsPage):
         self.ui.change(command_line("docker swarm update", "--autolock=false" if on else "--autolock"), targets=())
 
     async def _fetch(self, which: str, *, copy: bool) -> None:
-        """Fetches a secret to show or copy it."""
+        """Fetches a join token or the unlock key from the engine, and shows it or, with ``copy``, copies it."""
         screen, ctx = self.ui, self._ctx
         path = "/swarm/unlockkey" if which == UNLOCK else "/swarm"
         try:
             secret = secret_of(await screen.cluster.engine.call("GET", path), which)
         except BackendError as error:
-            self.secrets = Secrets(problem=f"{error} {error.hint}".strip())
+            self.secrets = RevealedToken(problem=f"{error} {error.hint}".strip())
             self._show()
             return
         if ctx is None or not secret:
-            self.secrets = Secrets(problem="The engine returned none.")
+            self.secrets = RevealedToken(problem="The engine returned no token or key.")
         elif copy:
-            what = "the unlock key" if which == UNLOCK else f"the line that joins a {which}"
-            screen.copy(copied(which, secret, ctx), what)
+            description = "the unlock key" if which == UNLOCK else f"the {which} join command"
+            screen.copy(clipboard_text(which, secret, ctx), description)
         elif self.display:
-            self.secrets = Secrets(which, secret, screen.session.clock() + SHOWN_FOR)
+            self.secrets = RevealedToken(which, secret, screen.session.clock() + SHOWN_FOR)
         self._show()

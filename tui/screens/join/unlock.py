@@ -1,4 +1,4 @@
-"""Page that unlocks a manager: until then it has no access to its swarm's state."""
+"""Page that unlocks a manager, which cannot access the swarm's state while locked."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tui.text.span import BLANK, Line, line
 
 
 class UnlockPage(OwnKeysPage, FactsPage):
-    """Page with a single field; its text is dropped once it was sent."""
+    """Page with a single field for the unlock key, which is discarded once sent."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
@@ -59,8 +59,8 @@ class UnlockPage(OwnKeysPage, FactsPage):
             before, at, after = "•" * len(before), "•" if at else "", "•" * len(after)
         field = line((f" {before}", "strong on_fieldf"), (at or " ", "strong reverse"), (after, "strong on_fieldf"))
         explanation = (
-            "It was restarted with autolock on: its state is encrypted. Another manager shows the key with "
-            "docker swarm unlock-key. Without it this node is no manager and runs no tasks."
+            "It was restarted with autolock on, so its state is encrypted. Get the key with docker swarm unlock-key "
+            "on another manager. Until it is unlocked, this node does not act as a manager and runs no tasks."
         )
         out: list[Line] = [BLANK]
         out += [((f"  {text}", "strong bold"),) for text in wrap(f"{engine.name} is a locked manager.", room)]
@@ -73,10 +73,10 @@ class UnlockPage(OwnKeysPage, FactsPage):
         else:
             out.append((("        SWMKEY-1-…   never stored or logged", "faint"),))
         out += [BLANK, *(((f"  {text}", "muted"),) for text in wrap(_LOST_KEY_HELP, room))]
-        return [*out, BLANK, line(("  equals  ", "muted"), "docker swarm unlock")]
+        return [*out, BLANK, line(("  command ", "muted"), "docker swarm unlock")]
 
     def footer(self, width: int) -> Line | None:
-        return self.mode_footer(width, labels={"unlock.show": "hides" if self._revealed else "shows"})
+        return self.mode_footer(width, labels={"unlock.show": "hide" if self._revealed else "show"})
 
     @property
     def modes(self) -> tuple[str, ...]:

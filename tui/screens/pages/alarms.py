@@ -1,4 +1,4 @@
-"""``:alarms``: the alarms that fired and their state, above the rules."""
+"""``:alarms``: the alarms that have fired and their state, followed by the rules."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 #: Minimum height of the list.
 _MIN_LIST_ROWS = 5
 HOUR = 3600.0
-_MUTE_DURATIONS = ("until it is over", "for 1 hour")
+_MUTE_DURATIONS = ("until resolved", "for 1 hour")
 
 
 class AlarmsPage(ListPage):
@@ -55,7 +55,7 @@ class AlarmsPage(ListPage):
         return self.shape.events > 1
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Places the rules below the list if enough rows remain for it."""
+        """Returns the pane positions, with the alarm rules below the list if there is room for both."""
         regions = super().regions(width, height)
         area = regions.get("list")
         if area is not None and self.is_attached:
@@ -78,7 +78,7 @@ class AlarmsPage(ListPage):
         return self._sync_alarms() or super().tick(now)
 
     def _sync_alarms(self) -> bool:
-        """Redraws if the alarms have changed, and returns whether they had."""
+        """Redraws the page if the alarms have changed. Returns whether it redrew."""
         state = self.ui.alarms.state
         if self.ctx is None or state is self._seen:
             return False
@@ -97,12 +97,12 @@ class AlarmsPage(ListPage):
 
     def title_counts(self, ctx: RenderContext) -> Line:
         alarms = self.ui.alarms.state
-        muted = [alarms.is_muted(alarm, ctx.now) for alarm in alarms.listed if alarm.over is None]
+        muted = [alarms.is_muted(alarm, ctx.now) for alarm in alarms.listed if alarm.resolved_at is None]
         resolved = len(alarms.listed) - len(muted)
         parts = (
-            (muted.count(False), "open", "err"),
+            (muted.count(False), "firing", "err"),
             (muted.count(True), "muted", "muted"),
-            (resolved, "over", "muted"),
+            (resolved, "resolved", "muted"),
         )
         return line(
             *((f"{count} {label}   ", tone) for count, label, tone in parts if count), ("newest first", "muted")
@@ -117,19 +117,19 @@ class AlarmsPage(ListPage):
         alarms = self.ui.alarms.state
         if alarms.rule_of(alarm).excludes(alarm.name):
             self.ui.hint(
-                f"off in [alarms.{alarm.rule}] names it: take it out of {folders.abbreviate(folders.config_file())}"
+                f"listed in [alarms.{alarm.rule}] off: remove it from {folders.abbreviate(folders.config_file())}"
             )
         elif alarms.is_muted(alarm, self.ctx.now):
-            self.silence([alarm], 0.0, f"{alarm.name} is not muted any more")
+            self.silence([alarm], 0.0, f"{alarm.name} is unmuted")
         else:
             self.ui.prompt_pane.open(MutePrompt(self, alarm))
 
     def _mute_all(self) -> None:
-        alarms = [alarm for alarm in self.ui.alarms.state.listed if alarm.over is None]
+        alarms = [alarm for alarm in self.ui.alarms.state.listed if alarm.resolved_at is None]
         if alarms:
-            self.silence(alarms, None, f"{plural(len(alarms), 'alarm')} muted until over")
+            self.silence(alarms, None, f"{plural(len(alarms), 'alarm')} muted until resolved")
         else:
-            self.ui.hint("no alarm is open")
+            self.ui.hint("no alarms are firing")
 
     def silence(self, alarms: Sequence[Alarm], until: float | None, message: str) -> None:
         """Mutes alarms until the given time or, if that is ``None``, until they resolve."""
@@ -143,6 +143,8 @@ class AlarmsPage(ListPage):
 class MutePrompt(Prompt):
     """Asks how long to mute an alarm."""
 
+    has_input = True
+
     def __init__(self, page: AlarmsPage, alarm: Alarm) -> None:
         self._page, self._alarm = page, alarm
 
@@ -150,7 +152,7 @@ class MutePrompt(Prompt):
         return f"Mute {self._alarm.name}"
 
     def rows(self, cells: int) -> Sequence[Line]:
-        always = f"always: the rule {self._alarm.rule} for this name, written into the configuration"
+        always = f"always: turn off rule {self._alarm.rule} for this name in the configuration"
         return [
             line((key, "strong bold"), f"  {text}") for key, text in zip("123", (*_MUTE_DURATIONS, always), strict=True)
         ]
@@ -161,18 +163,18 @@ class MutePrompt(Prompt):
     def press(self, key: str, character: str | None) -> None:
         page, alarm = self._page, self._alarm
         if character not in ("1", "2", "3"):
-            page.ui.hint("1, 2 or 3; esc cancels")
+            page.ui.hint("press 1, 2 or 3; esc cancels")
             return
-        if character == "1" and alarm.over is not None:
-            page.ui.hint("it is over already: 2 or 3")
+        if character == "1" and alarm.resolved_at is not None:
+            page.ui.hint("already resolved: press 2 or 3")
             return
         page.ui.prompt_pane.close()
         until = {"1": None, "2": page.ui.session.clock() + HOUR, "3": 0.0}[character]
-        how = (*_MUTE_DURATIONS, "for good")[int(character) - 1]
+        how = (*_MUTE_DURATIONS, "permanently")[int(character) - 1]
         try:
             if character == "3":
                 page.ui.alarms.silence(alarm)
         except ConfigWriteError as error:
-            how = "until dnet-tui ends"
+            how = "until dnet-tui exits"
             page.ui.show_message(str(error), bad=True)
         page.silence([alarm], until, f"{alarm.name} is muted {how}")

@@ -31,7 +31,10 @@ LIST_TIMEOUT = 5.0
 
 
 class AllPage(FactsPage):
-    """Runs the command in its argument when opened. Its scope is the service, or empty for all nodes."""
+    """Runs the command in ``location.argument`` when opened.
+
+    ``location.scope`` selects the service; if it is empty, the command runs on all nodes.
+    """
 
     TITLE = "run on all"
 
@@ -47,7 +50,7 @@ class AllPage(FactsPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Runs the command, unless its results are already here."""
+        """Runs the command, unless the page already has results for the same command and targets."""
         super().open(location, ctx)
         if self._ran is None or (self._ran.scope, self._ran.argument) != (location.scope, location.argument):
             self._run()
@@ -79,13 +82,13 @@ class AllPage(FactsPage):
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         rows: list[Line] = [line(("command    ", "muted"), (self.location.argument, "strong bold")), BLANK]
         if self._run_task is not None:
-            rows += [((f"asking, {len(self._results)} of {self._count} have answered", "chg"),), BLANK]
+            rows += [((f"running, {len(self._results)} of {self._count} responded", "chg"),), BLANK]
         if self._results:
             rows += output_rows(self._results, width, differing=self._differing)
         if self._missing:
             rows += [BLANK, *(((text, "warn"),) for text in self._missing)]
         if self._run_task is None and not self._results:
-            rows.append((("No one could be asked.", "strong bold"),))
+            rows.append((("No target could be reached.", "strong bold"),))
         rows += [BLANK, (("Equivalent command", "strong bold"),), ((self._equivalent_command(), ""),)]
         return rows
 
@@ -95,18 +98,20 @@ class AllPage(FactsPage):
         return command_line("dnet-tui exec --all", self._target_name(), "--", *split_command(self.location.argument))
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Returns the number of responses and of distinct outputs."""
+        """Returns the title bar's counts: how many replicas or nodes responded, and how many distinct outputs they
+        gave.
+        """
         if self.location.filter:
             return super().title_counts(ctx)
         responses = executed_results(self._results)
         different = len(grouped(responses))
         total = self._count + len(self._missing)
-        summary = f"{len(responses)} of {total} answered"
-        variants = "" if different < 2 else f", {different} different answers"
+        summary = f"{len(responses)} of {total} responded"
+        variants = "" if different < 2 else f", {different} different outputs"
         return line((summary, "warn" if len(responses) < total and self._run_task is None else ""), variants)
 
     def title(self, ctx: RenderContext) -> Line:
-        """Returns the breadcrumb of the service, or of the nodes."""
+        """Returns the page title: a breadcrumb to the service that the command runs on, or ``Nodes › run on all``."""
         if self.location.scope:
             return super().title(ctx)
         return (("Nodes", "muted"), (" › ", "line"), ("run on all", ""))
@@ -140,11 +145,11 @@ class AllPage(FactsPage):
             reachable = () if isinstance(targets, str) else targets
             skipped = skipped_replicas(snapshot, key, reachable, can_connect=nodes is not None)
             self._missing = (
-                (f"{targets}.",) if isinstance(targets, str) else tuple(f"not asked: {why}" for why in skipped)
+                (f"{targets}.",) if isinstance(targets, str) else tuple(f"skipped: {why}" for why in skipped)
             )
             work = [
-                self._run_in_replica(cluster, one, location.argument, limiter)
-                for one in sorted(reachable, key=lambda o: (o.slot, o.name))
+                self._run_in_replica(cluster, target, location.argument, limiter)
+                for target in sorted(reachable, key=lambda o: (o.slot, o.name))
             ]
         else:
             members = sorted(snapshot.nodes.values(), key=lambda node: node.name)
@@ -171,7 +176,7 @@ class AllPage(FactsPage):
             try:
                 done = await nodes.run(node.id, command, limit=COMMAND_TIMEOUT)
             except BackendError as error:
-                return self._add_result(replace(blank, problem=str(error), worst=1))
+                return self._add_result(replace(blank, problem=str(error), effective_code=1))
         result = replace(
             blank,
             code=done.status,
@@ -179,7 +184,7 @@ class AllPage(FactsPage):
             stderr=done.stderr[:MAX_OUTPUT],
             skipped=done.skipped,
         )
-        return self._add_result(replace(result, worst=done.status if done.status >= 0 else 1))
+        return self._add_result(replace(result, effective_code=done.status if done.status >= 0 else 1))
 
     def _add_result(self, result: ExecResult) -> ExecResult:
         self._results = [*self._results, result]
@@ -189,7 +194,7 @@ class AllPage(FactsPage):
 
 
 async def wait_for_tasks(cluster: Cluster, key: Key) -> None:
-    """Waits, with a timeout, until a service's tasks are listed, since they locate its replicas."""
+    """Waits, with a timeout, until a service's tasks are loaded. They are needed to locate its replicas."""
     updated = asyncio.Event()
     unsubscribe = cluster.subscribe(lambda _: updated.set())
     try:

@@ -39,7 +39,7 @@ _LOCATE_TIMEOUT = 10.0
 
 
 class CapturePage(ListPage):
-    """List of packets, newest last, that follows new packets while the cursor is at the end.
+    """List of captured packets, newest last. It scrolls automatically while the cursor is on the last row.
 
     Leaving the page stops the capture and keeps the file.
     """
@@ -50,7 +50,7 @@ class CapturePage(ListPage):
         self._work: asyncio.Task[None] | None = None
         self._problem = ""
         self._frozen: tuple[Packet, ...] | None = None
-        """The packets shown while the list is frozen; ``None`` while it follows."""
+        """The packets shown while the list is frozen; ``None`` while it updates live."""
         self._paused = self._plain = False
         self._drawn, self._next, self._opened = -1, 0.0, 0.0
         self._acts |= {
@@ -72,9 +72,11 @@ class CapturePage(ListPage):
             return ()
         by_number = self.capture.packet_log.packets
         packets = (
-            by_number.values() if self._frozen is None else (by_number.get(one.number, one) for one in self._frozen)
+            by_number.values()
+            if self._frozen is None
+            else (by_number.get(packet.number, packet) for packet in self._frozen)
         )
-        return [one for one in packets if self._plain or one.what != "ack"]
+        return [packet for packet in packets if self._plain or packet.what != "ack"]
 
     # Called by the screen
 
@@ -108,14 +110,14 @@ class CapturePage(ListPage):
         return not self.table.keys or self.table.cursor_key in (None, self.table.keys[-1])
 
     def _at_newest(self, change: Callable[[], None]) -> None:
-        """Applies a change to the shown packets, keeping the cursor on the newest if it was there."""
+        """Calls ``change``, which updates the table. If the cursor was on the newest packet, keeps it on the newest."""
         newest = self._newest
         change()
         if newest and self.table.keys:
             self.table.move_to(self.table.keys[-1])
 
     def close(self) -> None:
-        """Stops the capture, unless the user has only switched to a related page."""
+        """Stops the capture, unless the user has only switched to the help or trace page."""
         if self.ui.nav.location.view not in _KEEP_RUNNING_ON:
             self._stop_capture()
 
@@ -144,7 +146,7 @@ class CapturePage(ListPage):
         if locations := running(snapshot, self._keys):
             self._work = self.ui.start_task(self._run(set(locations.values())), "capture")
         elif time.monotonic() > self._opened + _LOCATE_TIMEOUT:
-            self._problem = f"No container of {listing([short_name(snapshot, key) for key in self._keys])} runs."
+            self._problem = f"No container of {listing([short_name(snapshot, key) for key in self._keys])} is running."
             self.show_state()
 
     async def _run(self, node_ids: Collection[str]) -> None:
@@ -162,7 +164,7 @@ class CapturePage(ListPage):
         self._redraw(True)
 
     def _next_file(self, capture: Capture, path: str, names: Sequence[str]) -> None:
-        """Switches the output to ``path``, or else to a file named after the captured containers."""
+        """Starts writing packets to a new pcap file: ``path``, or by default one named after the containers."""
         path = expand(path) or str(new_path(f"{'-'.join(names[:2])}.pcap", self.ui.session.clock()))
         try:
             capture.write_to(PcapFile(path, DEFAULT_FILE_MIB << 20))
@@ -170,7 +172,9 @@ class CapturePage(ListPage):
             self.ui.show_message(f"{error} {error.hint}".strip(), bad=True)
 
     def _changed(self) -> None:
-        """Redraws, rate-limited, when packets arrive or their delivery status becomes known."""
+        """Redraws the packet list, at a limited rate. Called when packets are captured, or found to be delivered or
+        lost.
+        """
         now = time.perf_counter()
         if not self.display:
             self.close()
@@ -203,11 +207,11 @@ class CapturePage(ListPage):
             return ()
         total, key = capture.packet_log.total, self.ui.keymap.key
         if capture.ended:
-            return line((f"ended: {capture.ended}", "warn"))
+            return line((f"stopped: {capture.ended}", "warn"))
         if self._frozen is not None:
             newer = total - (self._frozen[-1].number + 1 if self._frozen else 0)
-            resume_hint = titles.keys((key("capture.pause") if self._paused else key("move.last"), "goes on"))
-            return line((f"stopped, {newer:,} newer   ", "warn"), resume_hint)
+            resume_hint = titles.keys((key("capture.pause") if self._paused else key("move.last"), "resume"))
+            return line((f"paused, {newer:,} newer   ", "warn"), resume_hint)
         return line((f"{plural(total, 'packet')} in {duration(max(1.0, ctx.now - capture.since))}", "muted"))
 
     # Actions
@@ -216,7 +220,7 @@ class CapturePage(ListPage):
         if name != "capture-file":
             return super().act(name, arguments)
         if self.capture is None or self.capture.ended:
-            self.ui.hint("nothing is captured")
+            self.ui.hint("no capture is running")
         else:
             names = [short_name(self.ui.cluster.snapshot, key) for key in self._keys]
             self._next_file(self.capture, " ".join(arguments), names)
@@ -230,19 +234,19 @@ class CapturePage(ListPage):
         self._redraw(True)
 
     def _trace(self) -> None:
-        """Traces from the connection's client to its server, whichever of them sent the packet."""
+        """Opens the trace page for the selected packet's connection, in the direction from client to server."""
         packet: Packet | None = self.table.cursor_row
         if packet is None or packet.head.protocol not in ("tcp", "udp"):
-            self.ui.hint("only connections are traced")
+            self.ui.hint("only TCP and UDP connections can be traced")
             return
-        head, caller, to, port = packet.head, packet.left_at, packet.target, packet.head.target_port
+        head, caller, to, port = packet.head, packet.sender_id, packet.target, packet.head.target_port
         if head.source_port < head.target_port:
-            caller, to, port = packet.came_to, packet.source, head.source_port
+            caller, to, port = packet.receiver_id, packet.source, head.source_port
         snapshot = self.ui.cluster.snapshot
         task = next((one for one in snapshot.tasks.values() if caller and one.container_id == caller), None)
         source = task or snapshot.containers.get(caller)
         if source is None:
-            self.ui.hint("its caller is none of these containers")
+            self.ui.hint("the client is not one of these containers")
         else:
             udp = "/udp" if head.protocol == "udp" else ""
             self.ui.go(Location("trace", (source.key,), argument=f"{to}:{port}{udp}"))
@@ -250,4 +254,4 @@ class CapturePage(ListPage):
     def _show_plain(self) -> None:
         self._plain = not self._plain
         self._redraw(True)
-        self.ui.hint(f"plain acknowledgements are {'shown' if self._plain else 'hidden'}")
+        self.ui.hint(f"bare ACKs are {'shown' if self._plain else 'hidden'}")

@@ -11,7 +11,7 @@ from tui.text.span import Line
 
 
 def contexts_table(composer: SessionFactory) -> TableSpec[ContextRow]:
-    """Returns the table spec. Rows are reloaded on every projection, so that new contexts appear."""
+    """Returns the definition of the Docker contexts table. The contexts are reloaded whenever the table is rebuilt."""
 
     def rows(_snapshot: Snapshot, _location: Location) -> list[ContextRow]:
         return list(composer.contexts())

@@ -24,10 +24,10 @@ _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.
 
 
 class DescribePage(InspectPage):
-    """Describes the last object of its scope.
+    """Shows the full description of an object, the last one in ``location.scope``.
 
-    A container is inspected for the details that its listing omits. A config is inspected for its content, which is
-    then what gets copied and saved.
+    Containers are inspected to get the details that the list API omits. Configs are inspected to get their content; the
+    copy and save actions then use that content instead of the description.
     """
 
     TITLE = "describe"
@@ -78,7 +78,7 @@ class DescribePage(InspectPage):
         return GONE
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
-        """Returns whether a kind has been listed on every node that may hold the object (a container's task's node)."""
+        """Returns whether objects of ``kind`` have been loaded from the node that would have the described object."""
         snapshot = ctx.snapshot
         if kind not in snapshot.listed:
             return False
@@ -92,7 +92,7 @@ class DescribePage(InspectPage):
 
     @property
     def interest(self) -> Interest:
-        """Requests the object regardless of the previous list, and a task's container."""
+        """The data to keep up to date: the described object and, for a task, its container."""
         base = super().interest
         kinds, services = base.kinds, base.services
         for key in self.targets:

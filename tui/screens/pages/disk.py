@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class DiskPage(ListPage):
-    """Disk usage list. It is not polled, because the engines measure every volume for it."""
+    """Disk usage list. It is not polled, because each request makes the engines measure every volume."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, disk_table(lambda: self._uses), "disk")
@@ -29,7 +29,7 @@ class DiskPage(ListPage):
         return self._uses is not None
 
     def _start_measuring(self) -> None:
-        self.ui.hint("measuring the disks of all nodes")
+        self.ui.hint("measuring disk usage on all nodes")
         self.ui.start_task(self._measure(), "disk")
 
     async def _measure(self) -> None:

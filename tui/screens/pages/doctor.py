@@ -97,12 +97,12 @@ class DoctorPage(ListPage):
     # Running the checks
 
     def _start_checks(self) -> None:
-        """Starts the checks once nodes, services, tasks and networks have been listed."""
+        """Starts the checks once nodes, services, tasks and networks have loaded."""
         self.close()
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
             self._checks_started = True
-            self._check_task = self.ui.start_task(self._run(), "the examination")
+            self._check_task = self.ui.start_task(self._run(), "doctor")
         self.show_rules()
 
     async def _run(self) -> None:
@@ -147,19 +147,19 @@ class DoctorPage(ListPage):
         super().show_all()
         if self._result is not None:
             self.rest.show(summary(self._result, max(20, self.table.size.width - 4)))
-            self.rest_rule.show((("Good, and ways between nodes", ""),), (), active=False)
+            self.rest_rule.show((("Passed checks and node connectivity", ""),), (), active=False)
 
     def title_counts(self, ctx: RenderContext) -> Line:
         if self._result is None and not self._check_task:
             return ()
         if self._check_task or self._result is None:
-            return ((f"{sym('changing')} examining all nodes", "chg"),)
+            return ((f"{sym('changing')} checking all nodes", "chg"),)
         report = self._result.report
         faults = plural(len(report.faults), "finding")
-        return ((f"{faults}, {len(report.passed)} checks good, {report.seconds:.1f} s", ""),)
+        return ((f"{faults}, {len(report.passed)} checks passed, {report.seconds:.1f} s", ""),)
 
     def _activate(self) -> None:
-        """Shows the evidence."""
+        """Focuses the detail pane, which shows the evidence for the selected finding."""
         if not self.has_detail or self.ui.detail_size == "normal":
             self.ui.call("detail-size")
         self.detail.focus()
@@ -167,11 +167,9 @@ class DoctorPage(ListPage):
     def _copy(self) -> None:
         row: DoctorRow | None = self.one_row()
         if row is not None and row.fault is not None and row.fault.fix:
-            self.ui.copy(row.fault.fix, "the mend")
+            self.ui.copy(row.fault.fix, "the fix")
         elif row is not None:
-            self.ui.hint(
-                "there is no command that mends it" if row.fault is not None else "nothing is to be mended here"
-            )
+            self.ui.hint("no fix command for this finding" if row.fault is not None else "nothing to fix here")
 
     def _trace(self) -> None:
         row, ctx = self.one_row(), self.ctx
@@ -179,7 +177,7 @@ class DoctorPage(ListPage):
         if ends is not None:
             self.ui.go(Location("trace", ends[:1], argument=ends[1]))
         elif row is not None:
-            self.ui.hint("no two containers are known to suffer from it")
+            self.ui.hint("no affected pair of containers found")
 
     def _save(self, arguments: Sequence[str]) -> None:
         """Saves the whole report as text."""
@@ -189,14 +187,17 @@ class DoctorPage(ListPage):
             return
         parts = [self.spec.detail(row, ctx, 100) for row in result.rows()] if self.spec.detail else []
         when = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(result.report.at))
-        head = f"Networks of {plural(len(result.report.nodes), 'node')}, examined {when}"
+        head = f"Networks of {plural(len(result.report.nodes), 'node')}, checked {when}"
         text = "\n\n".join((head, *(f"{part.title}\n{joined(part.lines)}" for part in parts)))
         message, bad = save_text(text + "\n", "doctor.txt", arguments, ctx.now)
         self.ui.show_message(message, bad=bad)
 
 
 def _affected_pair(fault: NetworkFault, snapshot: Snapshot) -> tuple[Key, str] | None:
-    """Returns a source and a target affected by a fault: those it names, or tasks on its nodes that share a network."""
+    """Returns the source's key and the target's name for a trace that demonstrates a network fault, or ``None``.
+
+    Uses the fault's own endpoints if it has any, otherwise two tasks on the affected nodes that share a network.
+    """
     index = relations(snapshot)
     nodes = {name: id for id, name in index.node_names.items()}
     source, target = fault.where.source or fault.where.node, fault.where.target

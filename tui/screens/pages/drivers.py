@@ -1,4 +1,4 @@
-"""``:drivers``: network drivers, and a diagram of the container network model with the actual networks."""
+"""``:drivers``: the network drivers, and a diagram of the user's networks in Docker's Container Network Model."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ MIN_DIAGRAM_ROWS = 6
 
 
 class DriversPage(ListPage):
-    """List of drivers, with the diagram in place of the events strip."""
+    """List of network drivers, with a diagram of the networks below it."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, DRIVER_TABLE, "drivers")
@@ -35,7 +35,7 @@ class DriversPage(ListPage):
         yield self.body
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Fits the list to its rows, up to half of the height, with the diagram below it."""
+        """Returns the pane positions: the list takes at most half of the height, and the diagram takes the rest."""
         regions = super().regions(width, height)
         space = regions.get("list")
         if space is None:
@@ -61,7 +61,7 @@ class DriversPage(ListPage):
         self._show_body()
 
     def show_detail(self) -> None:
-        """Also updates the diagram, which follows the cursor."""
+        """Draws the detail pane and updates the diagram for the selected driver."""
         super().show_detail()
         self._show_body()
 

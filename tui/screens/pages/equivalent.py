@@ -1,4 +1,7 @@
-"""Reads and copies an object's equivalent command. Listings omit most settings, so the object is inspected."""
+"""Builds and copies the Docker command that recreates an object.
+
+The object is inspected first, because the list API omits most settings.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +22,11 @@ if TYPE_CHECKING:
     from tui.screens.protocol import ScreenUi
 
 
-def _needs_reading(snapshot: Snapshot, key: Key) -> bool:
-    """Returns whether a command can create the object; not so for predefined networks and task containers."""
+def _has_equivalent_command(snapshot: Snapshot, key: Key) -> bool:
+    """Returns whether a Docker command can recreate the object.
+
+    True for services, volumes, standalone containers and user-defined networks.
+    """
     from tui.details.network.network import BUILT_IN
 
     target = get(snapshot, key)
@@ -30,7 +36,7 @@ def _needs_reading(snapshot: Snapshot, key: Key) -> bool:
 
 
 class CommandReader:
-    """Caches the equivalent command of the object that a page describes."""
+    """Loads and caches the Docker command that would recreate the object shown on a page."""
 
     def __init__(self, page: Widget, redraw: Callable[[], None]) -> None:
         self._page, self._redraw = page, redraw
@@ -39,18 +45,21 @@ class CommandReader:
         self._task: asyncio.Task[None] | None = None
 
     def supply(self, ui: ScreenUi, ctx: RenderContext, key: Key) -> RenderContext:
-        """Adds the cached command to the render context, and starts reading it if the object is new or has changed."""
-        if not _needs_reading(ctx.snapshot, key):
+        """Returns ``ctx`` with the cached Docker command that recreates the object ``key``.
+
+        Starts loading the command in the background if the object is not cached or has changed.
+        """
+        if not _has_equivalent_command(ctx.snapshot, key):
             return ctx
         target = get(ctx.snapshot, key)
         cache_key = (key, target.version if isinstance(target, Service) else target)
         if cache_key != self._cache_key:
             self.invalidate()
-            self._cache_key, self._task = cache_key, ui.start_task(self._read(ui, key), "reading the command")
+            self._cache_key, self._task = cache_key, ui.start_task(self._read(ui, key), "building the command")
         return replace(ctx, commands=self._commands)
 
     def invalidate(self) -> None:
-        """Makes the next ``supply`` read the command again."""
+        """Invalidates the cached command, so that the next call to ``supply`` rebuilds it."""
         if self._task is not None:
             self._task.cancel()
         self._cache_key = self._task = None
@@ -59,7 +68,7 @@ class CommandReader:
         try:
             self._commands = {key: await _command(ui, key, secrets=False)}
         except BackendError as error:
-            self._commands = {key: ("", f"It cannot be read: {error}")}
+            self._commands = {key: ("", f"Cannot build the command: {error}")}
         if self._page.is_attached:
             self._redraw()
 
@@ -70,9 +79,10 @@ def copy_command(ui: ScreenUi, key: Key, *, secrets: bool) -> None:
 
 
 async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
-    if not _needs_reading(ui.cluster.snapshot, key):
+    if not _has_equivalent_command(ui.cluster.snapshot, key):
         ui.show_message(
-            "Only services, volumes, standalone containers and user-defined networks have such a command.", bad=True
+            "Only services, volumes, standalone containers and user-defined networks have an equivalent command.",
+            bad=True,
         )
         return
     command, note = await _command(ui, key, secrets=secrets)
@@ -80,10 +90,10 @@ async def _copy(ui: ScreenUi, key: Key, secrets: bool) -> None:
 
 
 async def _command(ui: ScreenUi, key: Key, *, secrets: bool) -> tuple[str, str]:
-    """Returns the command, and a note on the settings it omits."""
+    """Returns the Docker command that recreates an object, and a note listing any settings that the command omits."""
     from backends.change.equivalent import read_equivalent
     from backends.change.line import redacted_line, render
 
     equivalent = await read_equivalent(ui.cluster, key)
-    note = f"Not expressed by this command: {listing(equivalent.omitted, 20)}." if equivalent.omitted else ""
+    note = f"Not covered by this command: {listing(equivalent.omitted, 20)}." if equivalent.omitted else ""
     return (render if secrets else redacted_line)(equivalent.request), note

@@ -1,4 +1,4 @@
-"""Base pages for rendered text: facts, descriptions, help, and the engine's JSON of an object."""
+"""Base classes for pages of rendered text, such as descriptions, help, and an object's engine JSON."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tui.text.span import BLANK, Line, joined
 from tui.widgets.lines import LinesView
 
 #: Shown in place of an object that no longer exists.
-GONE: tuple[Line, ...] = (BLANK, (("Removed.", "strong bold"),), (("esc", "strong bold"), (" goes back.", "muted")))
+GONE: tuple[Line, ...] = (BLANK, (("Removed.", "strong bold"),), (("esc", "strong bold"), (" to go back.", "muted")))
 
 
 class FactsPage(TextPage):
@@ -29,7 +29,7 @@ class FactsPage(TextPage):
     MARGIN = 1
     """Blank cells left of the text."""
     NEEDS: frozenset[Kind] = frozenset()
-    """Kinds that the text depends on."""
+    """The object kinds needed to render the page."""
 
     view: LinesView
 
@@ -37,7 +37,7 @@ class FactsPage(TextPage):
         super().__init__(location, LinesView(id=f"{location.view}-text", margin=self.MARGIN))
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
-        """The lines of the page at a width in cells."""
+        """Renders the page's lines, ``width`` cells wide."""
         raise NotImplementedError
 
     def text(self) -> str:
@@ -94,22 +94,22 @@ class FactsPage(TextPage):
 
 
 class InspectPage(FactsPage):
-    """Inspects its object on opening and whenever the object changes."""
+    """Text page that fetches its object's inspect JSON when opened and whenever the object changes."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
         self._inspect_task: asyncio.Task[None] | None = None
 
     def inspects(self, key: Key) -> bool:
-        """Returns whether inspecting the object yields more than the snapshot has."""
+        """Returns whether the object must be inspected because the snapshot lacks some of its data."""
         return True
 
     def apply_response(self, document: Json) -> None:
-        """Stores the engine's response."""
+        """Stores the result of the inspect request."""
         raise NotImplementedError
 
     def apply_error(self, error: BackendError) -> None:
-        """Called instead of ``apply_response`` if the request fails."""
+        """Handles a failed inspect request."""
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)

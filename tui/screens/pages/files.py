@@ -40,7 +40,7 @@ _UP = Entry("..", S_IFDIR | 0o755)
 
 
 class FilesPage(ListPage):
-    """Directory listing, read on opening and after each change made from this page."""
+    """Directory listing, loaded on opening and after each change made from this page."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, files_table(self._entries, self._content_of, self._below), "files")
@@ -71,27 +71,29 @@ class FilesPage(ListPage):
         return self._content[1] if self._content is not None and self._content[0] == entry.name else None
 
     def _below(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        """Returns the notes on whether changes here persist, and the rows of copies."""
+        """Returns the lines below the file list: notes, such as whether changes persist, and the progress of copies."""
         rows = [((text, "muted"),) for text in self._notes(ctx)]
         return (*(cut_line(row, cells) for row in rows), *self.ui.copies.rows(ctx.now, cells))
 
     def _notes(self, ctx: RenderContext) -> list[str]:
-        partial_note = ["Not all is listed: without find and stat in the image, a folder this large takes too long."]
+        partial_note = ["Partial listing: without find and stat in the image, a directory this large takes too long."]
         notes = partial_note if self._folder is not None and self._folder.partial else []
         if self._folder is None and self.ui.copying:
-            notes.append("The engine shows nothing else of a container while it copies: this waits.")
+            notes.append("Waiting: the engine cannot list a container's files during a copy.")
         container = ctx.snapshot.containers.get(self.location.scope[0].id) if self.location.scope else None
         if container is None:
             return notes
         path = f"{self.location.argument.rstrip('/')}/"
-        mounts = [one for one in container.mounts if path.startswith(f"{one.destination.rstrip('/')}/")]
-        mount = max(mounts, key=lambda one: len(one.destination), default=None)
+        mounts = [
+            candidate for candidate in container.mounts if path.startswith(f"{candidate.destination.rstrip('/')}/")
+        ]
+        mount = max(mounts, key=lambda candidate: len(candidate.destination), default=None)
         if mount is not None:
-            what = f"volume {mount.name}" if mount.name else f"{mount.source} of the node"
-            return [*notes, f"{mount.destination} is {what}" + (", read-only here." if mount.read_only else ".")]
+            source = f"volume {mount.name}" if mount.name else f"{mount.source} on the node"
+            return [*notes, f"{mount.destination} is {source}" + (", read-only here." if mount.read_only else ".")]
         if container.task_id:
             name = short_name(ctx.snapshot, container.key)
-            notes.append(f"{sym('look')} Lost when the swarm replaces {name}. Keep it in a config or volume.")
+            notes.append(f"{sym('look')} Changes are lost when the swarm replaces {name}. Use a config or volume.")
         return notes
 
     def show_state(self) -> None:
@@ -139,7 +141,7 @@ class FilesPage(ListPage):
         return await container_at(self.ui.cluster, location.scope[0])
 
     def _reload(self, cursor: Key | None = None) -> None:
-        """Reloads the directory, keeping the old listing until then, and moves to ``cursor`` if given."""
+        """Reloads the directory and moves to ``cursor`` if given. The old listing stays visible while loading."""
         self._content = None
         self._read(self.location, cursor)
 
@@ -148,7 +150,7 @@ class FilesPage(ListPage):
         self._start_preview(PREVIEW_BYTES)
 
     def _start_preview(self, max_bytes: int) -> None:
-        """Reads the start of the file under the cursor."""
+        """Starts fetching up to ``max_bytes`` of the selected file for the preview."""
         entry: Entry | None = self.table.cursor_row
         cached = self._content_of(entry) if entry is not None else None
         enough = isinstance(cached, FileContent) and (cached.is_complete or len(cached.data) >= max_bytes)
@@ -195,9 +197,9 @@ class FilesPage(ListPage):
 
     def _go(self, name: str) -> None:
         if self._folder is None:
-            self.ui.hint("the folder is not listed")
+            self.ui.hint("the directory has not loaded")
         elif name == ".." and self._folder.path == "/":
-            self.ui.hint("/ has no folder above")
+            self.ui.hint("/ has no parent directory")
         else:
             path = entry_path(self._folder.path, name)
             current_name = self._folder.path.rpartition("/")[2]
@@ -206,13 +208,16 @@ class FilesPage(ListPage):
             self.ui.go(Location("files", self.location.scope, argument=path, cursor=cursor))
 
     def _copy(self, into: bool, local: str) -> None:
-        """Starts a copy, first prompting for the local path at ``:`` if none is given."""
+        """Starts copying a file into the container (``into``) or out of it.
+
+        If the local path ``local`` is empty, opens the command line to ask for it.
+        """
         if self._folder is None:
-            self.ui.hint("the folder is not listed")
+            self.ui.hint("the directory has not loaded")
             return
         entry: Entry | None = None if into else self.one_row()
         if entry is _UP:
-            self.ui.hint(f".. is not copied; {self.ui.keymap.key('files.up')} goes to the folder above")
+            self.ui.hint(f".. cannot be copied; {self.ui.keymap.key('files.up')} goes to the parent directory")
         if entry is _UP or (entry is None and not into):
             return
         if not local:
@@ -233,7 +238,7 @@ class FilesPage(ListPage):
 
     def _cancel_copy(self) -> None:
         if not self.ui.copies.cancel():
-            self.ui.hint("no copy goes on")
+            self.ui.hint("no copy is running")
 
     # Editing
 
@@ -242,7 +247,7 @@ class FilesPage(ListPage):
         if entry is not None and not entry.is_folder:
             self.ui.start_task(self._edit_file(self._path(entry)), "edit")
         elif entry is not None:
-            self.ui.hint("a folder is not edited")
+            self.ui.hint("cannot edit a directory")
 
     async def _edit_file(self, path: str) -> None:
         screen = self.ui
@@ -253,7 +258,7 @@ class FilesPage(ListPage):
             screen.show_message(f"{error} {error.hint}".strip(), bad=True)
             return
         if not old.is_text or not old.is_complete:
-            why = "is no text" if old.is_complete else "is too large to be edited"
+            why = "is not a text file" if old.is_complete else "is too large to edit"
             screen.show_message(f"{path} {why}; o copies it to this machine.", bad=True)
             return
         try:
@@ -267,19 +272,19 @@ class FilesPage(ListPage):
         try:
             warning = await self._write(container, old, text)
         except Declined:
-            screen.show_message(f"{path} stays as it is. Your text is in {_save_to_temp(path, text)}.", bad=True)
+            screen.show_message(f"{path} is unchanged. Your text is in {_save_to_temp(path, text)}.", bad=True)
         except (BackendError, OSError) as error:
             screen.show_message(f"{path} was not saved: {error} Your text is in {_save_to_temp(path, text)}.", bad=True)
         else:
             screen.show_message(
-                f"{path} written, owner and mode kept" + (f". {warning}" if warning else ""), bad=bool(warning)
+                f"{path} written, owner and mode preserved" + (f". {warning}" if warning else ""), bad=bool(warning)
             )
         self._reload()
 
     async def _write(self, container: Container, old: FileContent, text: bytes) -> str:
-        """Writes the text, asking first if someone else has changed the file.
+        """Saves an edited file in the container, asking first if someone else has changed it since ``old`` was read.
 
-        Returns a warning or an empty string. Raises ``Declined``.
+        Returns a warning about how the file was saved; usually empty. Raises ``Declined`` if the user cancels.
         """
         screen = self.ui
         changer = screen.change_flow.changer
@@ -292,24 +297,24 @@ class FilesPage(ListPage):
                 )
             except FileChanged as changed:
                 rows = (
-                    f"Somebody else has changed {old.path} meanwhile:",
+                    f"Someone else changed {old.path} while you were editing:",
                     *_difference(old.data, changed.current.data),
                 )
-                if not await YesNo.ask(screen, "Write yours over it?", rows, "writes yours over it"):
-                    raise Declined("The other change stays.") from None
+                if not await YesNo.ask(screen, "Overwrite their changes?", rows, "overwrite"):
+                    raise Declined("Their changes were kept.") from None
                 old = changed.current
 
 
 def _difference(old: bytes, now: bytes) -> tuple[str, ...]:
-    """Returns the diff lines of the concurrent change."""
+    """Returns the start of a diff between a file's original (``old``) and current (``now``) content."""
     before, after = (data.decode("utf-8", "replace").splitlines() for data in (old, now))
     rows = [row for row in unified_diff(before, after, lineterm="", n=0) if not row.startswith(("---", "+++", "@@"))]
-    more = (f"and {len(rows) - _MAX_DIFF_LINES} more rows",) if len(rows) > _MAX_DIFF_LINES else ()
+    more = (f"and {len(rows) - _MAX_DIFF_LINES} more lines",) if len(rows) > _MAX_DIFF_LINES else ()
     return (*rows[:_MAX_DIFF_LINES], *more)
 
 
 def _save_to_temp(path: str, text: bytes) -> str:
-    """Saves text that could not be written to a private temporary file, and returns its path."""
+    """Saves text to a private temporary file after a failed write, and returns the file's path."""
     handle, name = tempfile.mkstemp(prefix=f"{Path(path).name[:100]}.")
     with os.fdopen(handle, "wb") as file:
         file.write(text)

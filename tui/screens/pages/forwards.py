@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class ForwardsPage(ListPage):
-    """List of forwards whose counters are refreshed every second."""
+    """List of port forwards, with traffic counters that are refreshed every second."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, forwards_table(lambda: self.ui.forwards.open.values()), "forwards")
@@ -41,7 +41,7 @@ class ForwardsPage(ListPage):
             self.ui.forwards.end(row.id)
             self._redraw()
             self.ui.show_message(
-                f"{row.listen_address} is closed; its open connections go on"
+                f"{row.listen_address} is closed; existing connections stay open"
                 if row.active
                 else f"{row.listen_address} is closed"
             )

@@ -16,7 +16,7 @@ from tui.text.span import Line
 
 
 class HelpPage(FactsPage):
-    """Shows the keys of the view named in the location's ``argument``."""
+    """Shows the key bindings of the view from which help was opened (``location.argument``)."""
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -26,14 +26,14 @@ class HelpPage(FactsPage):
         return (("Keys", ""),)
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        return (("/ finds   ", "muted"), (f"keymap {self.ui.keymap.preset}", ""))
+        return (("/ search   ", "muted"), (f"keymap {self.ui.keymap.preset}", ""))
 
     @property
     def searches(self) -> bool:
         return False
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
-        """Shows only the matching keys, with their full descriptions."""
+        """Shows only the key bindings that match ``text``, with their full descriptions."""
         super().set_filter(text, edit)
         self._show(keep=False)
 

@@ -1,4 +1,4 @@
-"""``:info``: facts about the engine and the swarm."""
+"""``:info``: information about the engine and the swarm."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tui.text.span import Line
 
 
 class InfoPage(FactsPage):
-    """Uses the full width, since the blocks have their own margins."""
+    """Page with information about the Docker engine and the swarm."""
 
     MARGIN = 0
     NEEDS = frozenset({Kind.NODE})

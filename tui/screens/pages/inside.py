@@ -32,7 +32,7 @@ _MAX_FILES = 5000
 
 
 class InsidePage(InspectPage):
-    """Shows the container that is the last object of its scope."""
+    """Shows the processes and changed files of the container at the end of ``location.scope``."""
 
     TITLE = "inside"
     NEEDS = frozenset({Kind.CONTAINER})
@@ -89,26 +89,26 @@ class InsidePage(InspectPage):
         container = ctx.snapshot.containers.get(self.location.scope[-1].id)
         if container is None:
             expected = any(task.container_id == self.location.scope[-1].id for task in ctx.snapshot.tasks.values())
-            return (((f"{sym('changing')} its node is being asked", "chg"),),) if expected else GONE
+            return (((f"{sym('changing')} querying its node", "chg"),),) if expected else GONE
         sheet = Sheet(ctx, width, full=True)
         load_block(sheet, container.key)
         if self._problem:
             sheet.verbatim(self._problem, "err")
         elif self._files is None:
-            sheet.text((f"{sym('changing')} asking the engine", "chg"))
+            sheet.text((f"{sym('changing')} querying the engine", "chg"))
         titles, processes = self._processes.get("Titles") or (), self._processes.get("Processes") or ()
         live = self.ui.cluster.processes(container.id) if container.state == "running" else ()
         if live:
             sheet.head("Processes", plural(len(live), "process", "processes"))
             cells = [
                 (
-                    str(one.pid),
-                    one.user,
+                    str(process.pid),
+                    process.user,
                     line((percent(cpu), "" if cpu >= 0.05 else "muted")),
-                    size(one.memory),
-                    redacted_text(one.command),
+                    size(process.memory),
+                    redacted_text(process.command),
                 )
-                for one, cpu in live
+                for process, cpu in live
             ]
             sheet.grid(("pid", "user", "cpu", "memory", "command"), cells, "rlrr")
         elif processes:
@@ -124,7 +124,7 @@ class InsidePage(InspectPage):
 
     def _add_changed_files(self, sheet: Sheet, files: Sequence[Any]) -> None:
         sheet.head("Changed files", plural(len(files), "file") if files else "none")
-        sheet.text(("Since the container was made, outside of its mounts. They go with the container.", "muted"))
+        sheet.text(("Since the container was created, excluding mounts. Lost when it is removed.", "muted"))
         for entry in files[:_MAX_FILES]:
             label, tone = _KINDS.get(as_object(entry).get("Kind", 0), ("changed", ""))
             sheet.rows.append(line((f"{label:<9}", tone), str(as_object(entry).get("Path", ""))))

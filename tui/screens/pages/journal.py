@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from backends import folders
-from backends.change.cli.secrets import is_whole
+from backends.change.cli.secrets import has_no_redactions
 from backends.change.request import Request
 from backends.change.run.journal import cluster_ids
 from backends.model import Key, Snapshot
@@ -23,7 +23,9 @@ if TYPE_CHECKING:
 
 
 class JournalPage(ListPage):
-    """Journal list, reloaded when the file grows, since the user's other sessions write to it too."""
+    """List of the changes recorded in the journal file. Reloads when the file changes, since other sessions write to it
+    too.
+    """
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, journal_table(self._all, "memory"), "journal")
@@ -40,7 +42,7 @@ class JournalPage(ListPage):
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         path = self._journal.path
-        where = folders.abbreviate(str(path)) if path is not None else "memory, for as long as this session runs"
+        where = folders.abbreviate(str(path)) if path is not None else "memory, until this session ends"
         self.spec = journal_table(self._all, where)
         self._read()
         super().open(location, ctx)
@@ -48,7 +50,7 @@ class JournalPage(ListPage):
         self.show_all()
 
     def tick(self, now: float) -> bool:
-        """Shows changes that have finished since the last tick."""
+        """Reloads the journal and redraws if it has new entries. Returns whether anything was redrawn."""
         moved = super().tick(now)
         if self.ctx is None or not self._read():
             return moved
@@ -58,7 +60,7 @@ class JournalPage(ListPage):
         return True
 
     def _read(self) -> bool:
-        """Reads the journal. Returns whether it has changed."""
+        """Reloads the journal. Returns whether it has changed."""
         journal = self._journal
         stamp: Any = None
         if journal.path is not None:
@@ -78,7 +80,10 @@ class JournalPage(ListPage):
         self._repeat()
 
     def _repeat(self) -> None:
-        """Plans the entry's command again. If its secrets were redacted, opens it in the command line instead."""
+        """Opens a plan that repeats the selected entry's command.
+
+        A ``cp`` command, or one with redacted secrets, opens in the command line for editing instead.
+        """
         entry: JournalEntry | None = self.one_row()
         if entry is None:
             return
@@ -86,13 +91,13 @@ class JournalPage(ListPage):
         if copied := cp_arguments(line):
             screen.edit_command(f"cp {copied}")
             return
-        if is_whole(line):
+        if has_no_redactions(line):
             self._run_if_same_cluster(entry, line, "repeat it", lambda: self._plan(entry, line, entry.keys))
             return
 
         def edit() -> None:
             screen.edit_command(line)
-            screen.hint("secrets are not stored: replace *** by them")
+            screen.hint("secrets are not stored: replace *** with their values")
 
         self._run_if_same_cluster(entry, line, "repeat it", edit)
 
@@ -100,7 +105,9 @@ class JournalPage(ListPage):
         entry: JournalEntry | None = self.one_row()
         if entry is None:
             return
-        if entry.outcome in ("refused", "cancelled", "dry run", "conflict"):
+        if entry.partial:
+            self.ui.hint("it was only partly applied: undo those parts manually")
+        elif entry.outcome in ("refused", "cancelled", "dry run", "conflict"):
             self.ui.hint("it was never applied: there is nothing to undo")
         elif not entry.undo:
             self.ui.hint(entry.lost or "it cannot be undone")
@@ -108,7 +115,11 @@ class JournalPage(ListPage):
             self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
 
     def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
-        """Calls ``go`` only in the cluster where the entry was made. Asks if the entry does not record that."""
+        """Calls ``go`` only if the journal entry was recorded in the current cluster.
+
+        Asks the user if the entry does not record its cluster. ``what`` names the action in messages, such as ``undo
+        it``.
+        """
         screen = self.ui
         snapshot, context = screen.cluster.snapshot, screen.change_flow.changer.context
         same_cluster = entry.belongs_to(snapshot)
@@ -116,29 +127,32 @@ class JournalPage(ListPage):
             go()
         elif same_cluster is None:
             messages = (
-                f"This entry of an older dnet-tui does not tell its swarm; the context was {entry.context}.",
-                f"Here it goes to {_describe_cluster(snapshot)}, context {context}:",
+                f"This entry is from an older dnet-tui and does not record its swarm; the context was {entry.context}.",
+                f"It would now run on {_describe_cluster(snapshot)}, context {context}:",
                 line,
             )
 
             async def ask() -> None:
-                if await YesNo.ask(screen, f"{what.capitalize()} here?", messages, "plans it"):
+                if await YesNo.ask(screen, f"{what.capitalize()} here?", messages, "show plan"):
                     go()
 
             screen.start_task(ask(), "journal")
         elif entry.context == context:
             screen.show_message(
-                f"{context} was connected to another swarm then: connect to that one to {what}.", bad=True
+                f"{context} was connected to a different swarm at the time: connect to that swarm to {what}.", bad=True
             )
         elif entry.context in [one.name for one in screen.dnet.composer.contexts()]:
             screen.show_message(
-                f"It was made in another swarm: switch with :context {entry.context} to {what}.", bad=True
+                f"This change was made in another swarm: switch with :context {entry.context} to {what}.", bad=True
             )
         else:
-            screen.show_message(f"It was made elsewhere, in {entry.context}: connect there to {what}.", bad=True)
+            screen.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
     def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """Plans a command for the same objects, and on the same engine if the change was node-local."""
+        """Opens a plan for the Docker command ``line``, which repeats or undoes a journal entry.
+
+        If the original change was made on another node's engine, the plan targets that engine.
+        """
         screen = self.ui
         request = request_of(line, screen.cluster.engine.api_version)
         if entry.node not in ("", screen.cluster.snapshot.node_id) and isinstance(request, Request):

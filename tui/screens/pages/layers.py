@@ -19,7 +19,7 @@ from tui.text.span import Line
 
 
 class LayersPage(InspectPage):
-    """Shows the image that is the last object of its scope."""
+    """Shows the layers of the image at the end of ``location.scope``."""
 
     TITLE = "layers"
 
@@ -46,11 +46,11 @@ class LayersPage(InspectPage):
             return GONE
         sheet = Sheet(ctx, width, full=True)
         if self._layers is None:
-            sheet.text((self._problem, "err") if self._problem else (f"{sym('changing')} asking the engine", "chg"))
+            sheet.text((self._problem, "err") if self._problem else (f"{sym('changing')} querying the engine", "chg"))
             return sheet.lines
         layers = [as_object(layer) for layer in self._layers]
         filled = [layer for layer in layers if layer.get("Size")]
-        sheet.head("Layers", f"{plural(len(filled), 'layer')} with {size(image.size)}")
+        sheet.head("Layers", f"{plural(len(filled), 'layer')}, {size(image.size)}")
         sheet.text(("Steps that changed no file have no size.", "muted"))
         for layer in layers:
             layer_size = size(layer["Size"]) if layer.get("Size") else ""

@@ -39,7 +39,7 @@ _WITHOUT_EVENTS = frozenset({"capture", "events", "drivers", "files", "forwards"
 
 
 class ListPage(Page):
-    """Shows any table; one instance serves them all."""
+    """Page that shows a table. A single instance is reused for all list views."""
 
     def __init__(self, location: Location, spec: TableSpec[Any], page_id: str = "list") -> None:
         super().__init__(page_id)
@@ -88,17 +88,17 @@ class ListPage(Page):
 
     @property
     def has_events(self) -> bool:
-        """True if the strip of events is shown."""
+        """Whether the pane with the latest events is shown."""
         return bool(self.shape.events) and self.spec.id not in _WITHOUT_EVENTS
 
     @property
     def has_detail(self) -> bool:
-        """True if the detail fits the present size."""
+        """True if the detail pane fits at the current size."""
         shape = self.shape
         return self.spec.detail is not None and bool(shape.detail_width or shape.detail_height or shape.only_detail)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Positions of the panes in a page of that size."""
+        """Returns the pane positions for a page of the given size."""
         events = self.shape.events if self.has_events else 0
         areas = list_areas(width, height, self.shape, events, self.spec.detail is not None)
         if "line" in areas:
@@ -108,7 +108,7 @@ class ListPage(Page):
     # The list
 
     def show_state(self) -> None:
-        """Shows whether the list is stale or connecting, or why it has no rows."""
+        """Updates the table's status display: stale, connecting, or a notice that explains why there are no rows."""
         ctx = self.ctx
         if ctx is None:
             return
@@ -121,7 +121,7 @@ class ListPage(Page):
         )
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        """True once everything in the list was loaded."""
+        """True once all of the list's data has loaded."""
         snapshot = ctx.snapshot
         if self.spec.id == "contexts":
             return True
@@ -131,7 +131,7 @@ class ListPage(Page):
         )
 
     def show_rules(self) -> None:
-        """Draws the title rules of the list and the detail pane."""
+        """Draws the title bars of the list and of the detail pane."""
         ctx = self.ctx
         if ctx is None:
             return
@@ -146,13 +146,13 @@ class ListPage(Page):
         self.detail_rule.show(((title, ""),) if title else (), keys, active=on_detail, warn=self.stale)
 
     @property
-    def numbers(self) -> tuple[int, int]:
-        """The numbers of shown and total rows, for the title."""
+    def row_counts(self) -> tuple[int, int]:
+        """The visible and total row counts, for the title."""
         return self.table.shown, self.table.total
 
     def title_counts(self, ctx: RenderContext) -> Line:
         """Returns the right end of the title: row counts and sort order."""
-        table, (shown, total) = self.table, self.numbers
+        table, (shown, total) = self.table, self.row_counts
         return titles.counts(
             self.spec,
             self.location,
@@ -171,7 +171,7 @@ class ListPage(Page):
         describe = [(key("describe"), "describe")] if self.targets else []
         if self.shape.detail_width:
             return titles.keys(*describe, *([(key("yaml"), "yaml")] if describe else []))
-        size = {"normal": "bigger", "bigger": "off", "off": "on"}[screen.detail_size]
+        size = {"normal": "expand", "bigger": "hide", "off": "show"}[screen.detail_size]
         if self.shape.only_detail:
             size = "list"
         return titles.keys((key("pane.detail"), size), *describe)
@@ -198,13 +198,13 @@ class ListPage(Page):
         self.shown, self.shown_key = content, key
 
     def _empty_detail(self) -> tuple[Line, ...]:
-        """Explains an empty detail pane, for when it covers the list or the filter matches nothing."""
+        """Returns the lines to show in the detail pane when no row is selected, such as ``Nothing matches /web.``"""
         if not self.has_detail or not self.table.total:
             return ()
         if self.table.keys:
             return (BLANK, ((f"{self.table.no_row_reason}.", "muted"),))
-        what = f"Nothing matches /{self.location.filter}." if self.location.filter else "No problems here."
-        return (BLANK, ((what, "muted"),))
+        message = f"Nothing matches /{self.location.filter}." if self.location.filter else "No problems here."
+        return (BLANK, ((message, "muted"),))
 
     # The events
 
@@ -218,7 +218,8 @@ class ListPage(Page):
         width = max(10, self.strip.text_width)
         latest = newest(screen.cluster.events, rows)
         self.strip.show([event_line(event, ctx, width) for event in latest], stale=self.disconnected)
-        right = titles.keys((screen.keymap.key("view.events"), "opens"))
+        key = screen.keymap.key("view.events")
+        right = titles.keys((key and f"{key}:", "all events"))
         if self.disconnected:
             right = titles.stream_ended(ctx)
         elif rows > 1:
@@ -228,7 +229,6 @@ class ListPage(Page):
         self.events_rule.show(titles.events(rows), right, active=False)
 
     def show_all(self) -> None:
-        """Redraws everything."""
         self.show_state()
         self.show_events()
         self.show_detail()
@@ -275,12 +275,14 @@ class ListPage(Page):
             self.show_detail()
         if rows:
             self.show_rules()
-            self._read_once()
+            self._request_missing_tasks()
         if changes is None or changes.events or changes.links:
             self.show_events()
 
-    def _read_once(self) -> None:
-        """Requests tasks that were not listed yet, where addresses are counted."""
+    def _request_missing_tasks(self) -> None:
+        """Requests the tasks of services whose tasks are not loaded yet, if this list shows counts of used IP
+        addresses.
+        """
         if self.spec.id in ADDRESS_COUNT_VIEWS and self.ctx is not None:
             missing = services_without_tasks_read(self.ctx.snapshot)
             if missing != self._unread:
@@ -306,14 +308,14 @@ class ListPage(Page):
         self.call_after_refresh(self.show_all)
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """Returns the table spec for a location. A page dedicated to one list keeps its own."""
+        """Returns the table spec for a location. Pages dedicated to one list return their own spec."""
         return self.ui.table_of(location) if self.page_id == "list" else self.spec
 
     # Queried by the screen
 
     @property
     def on_detail(self) -> bool:
-        """True if the detail has the focus."""
+        """Whether the detail pane has the focus."""
         return self.screen.focused is self.detail
 
     @property
@@ -327,7 +329,10 @@ class ListPage(Page):
 
     @property
     def targets(self) -> tuple[Key, ...]:
-        """The objects of the marked rows, or else of the selected row. A finding may have no object."""
+        """The objects that actions apply to: those of the marked rows, or else of the selected row.
+
+        Rows that refer to no object, such as some findings, are omitted.
+        """
         subject = self.spec.subject
         if subject is None:
             return self.table.targets
@@ -347,10 +352,10 @@ class ListPage(Page):
 
     @property
     def skipped_note(self) -> str:
-        """Marked rows that the filter hides are skipped."""
+        """Message about marked rows that are skipped because the filter hides them."""
         count = self.table.hidden_marks
-        rows = "1 more row is marked, and hidden" if count == 1 else f"{count} more rows are marked, and hidden"
-        return f"{rows}: left as before." if count else ""
+        rows = "1 marked row is hidden" if count == 1 else f"{count} marked rows are hidden"
+        return f"{rows} and will not be changed." if count else ""
 
     @property
     def marked(self) -> bool:
@@ -366,7 +371,7 @@ class ListPage(Page):
         return interest_of(self.spec, self.location, near, self.table.cursor_key, snapshot)
 
     def _near(self) -> Sequence[Key]:
-        """Returns the rows within one screen above and below the cursor."""
+        """Returns the keys of the rows within one screen above and below the cursor."""
         keys, height = self.table.keys, max(1, self.table.size.height)
         cursor = self.table.cursor_key
         at = next((index for index, key in enumerate(keys) if key == cursor), 0)
@@ -393,7 +398,7 @@ class ListPage(Page):
             compiled.predicate if compiled else None,
             text,
             lambda rows, ctx: compiled.error or available_values(text, self.spec, rows, ctx),
-            within=compiled.within(before),
+            within=compiled.broader_predicate(before),
         )
         return compiled.error
 
@@ -422,7 +427,10 @@ class ListPage(Page):
         (self.table if self.on_detail or not self.has_detail else self.detail).focus()
 
     def one_row(self) -> Any | None:
-        """Returns the marked row, or else the selected one. Shows a hint unless there is exactly one."""
+        """Returns the row for an action that takes only one: the marked row, or else the selected row.
+
+        If there is not exactly one, shows a hint and returns ``None``.
+        """
         targets = self.table.targets
         if len(targets) == 1:
             return self.table.row_of(targets[0])
@@ -458,7 +466,7 @@ class ListPage(Page):
     # Widget messages
 
     def on_resource_table_row_highlighted(self, message: ResourceTable.RowHighlighted) -> None:
-        """Updates the detail after a short delay."""
+        """Updates the detail pane after a short delay."""
         message.stop()
         if not self._following:
             self._following = True
@@ -472,7 +480,7 @@ class ListPage(Page):
         self.ui.cursor_moved()
 
     def on_resource_table_row_selected(self, message: ResourceTable.RowSelected) -> None:
-        """Treats a double click as enter."""
+        """Handles a double click on a row as if Enter had been pressed."""
         message.stop()
         self.ui.press("enter")
 
@@ -486,7 +494,7 @@ class ListPage(Page):
         self.show_rules()
 
     def on_descendant_focus(self) -> None:
-        """Highlights the focused pane's rule, and loads the detail's equivalent command."""
+        """Highlights the focused pane's title bar, and loads the Docker command shown in the detail pane."""
         if self.on_detail:
             self.show_detail()
         self.show_rules()
@@ -506,7 +514,9 @@ class ListPage(Page):
         self.ui.go(Location("events"))
 
     def on_title_rule_clicked(self, message: TitleRule.Clicked) -> None:
-        """Focuses the clicked title's pane; the events title opens the events page."""
+        """Focuses the pane whose title was clicked. A click on the title of the events pane opens the Events view
+        instead.
+        """
         message.stop()
         if message.rule is self.events_rule:
             self.ui.go(Location("events"))

@@ -77,7 +77,9 @@ class LogsPage(TextPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Starts a new log or continues the same one, and applies the location's filters."""
+        """Opens the logs of the objects in ``location`` and applies its search. Reuses the streams if they are already
+        open.
+        """
         previous = self.location
         changed = (location.scope, location.also, location.since) != (
             previous.scope,
@@ -128,7 +130,7 @@ class LogsPage(TextPage):
         self._paint()
 
     def _follow(self) -> None:
-        """Starts the logs that are not followed yet, since a stack may gain a service."""
+        """Starts following any logs that are not followed yet, such as the log of a service newly added to a stack."""
         snapshot = self.ui.cluster.snapshot
         sources = log_keys(snapshot, self.targets)
         _, back, lines = self._since
@@ -155,7 +157,8 @@ class LogsPage(TextPage):
             return
         narrow = self.size.width < 120
         several = len(self._feeds) != 1 or self.targets[0].kind not in (Kind.TASK, Kind.CONTAINER)
-        source_labels = labels(ctx.snapshot, self.buffer.sources, narrow) if several else {}
+        services = {source: key.id for key, feed in self._feeds.items() for source in feed.sources}
+        source_labels = labels(ctx.snapshot, self.buffer.sources, narrow, services) if several else {}
         self._hide()
         self.view.look = LogDisplayOptions(
             times=self._times,
@@ -219,7 +222,7 @@ class LogsPage(TextPage):
             case "logs-raw":
                 self._raw = not self._raw
             case "logs-mark":
-                self.buffer.mark(f"mark {stamp(time.time(), self.view.look).strip()}", "accent")
+                self.buffer.add_note(f"mark {stamp(time.time(), self.view.look).strip()}", "accent")
             case "logs-clear":
                 self.buffer.clear()
             case _:
@@ -233,7 +236,7 @@ class LogsPage(TextPage):
 
     def _toggle_matching(self) -> None:
         if not self.buffer.search:
-            self.ui.hint("Search with / first; then F shows only hits.")
+            self.ui.hint("Search with / first; then F shows only matches.")
             return
         self.buffer.show(only_hits=not self.buffer.only_hits)
         self.ui.nav.amend(self.current_location)
@@ -242,6 +245,8 @@ class LogsPage(TextPage):
         if not arguments:
             at = SINCE.index(self._since) if self._since in SINCE else -1
             since = SINCE[(at + 1) % len(SINCE)]
+            key = self.ui.keymap.key("logs.since") or ":since"
+            self.ui.hint(f"{key} again: {SINCE[(at + 2) % len(SINCE)][0]}; or :since 2h")
         elif arguments[0] == "all":
             since = SINCE[-1]
         else:
@@ -261,7 +266,7 @@ class LogsPage(TextPage):
 
     @property
     def replicas(self) -> Mapping[str, str]:
-        """Log sources: each replica name with the ID of its newest task or container."""
+        """Maps each replica name to the ID of its newest task or container."""
         return replicas(self.ui.cluster.snapshot, self._feeds, self.buffer.sources)
 
     @property
@@ -276,17 +281,17 @@ class LogsPage(TextPage):
         self._paint()
 
     def _hide(self) -> None:
-        """Hides the replicas that are not selected. A new task of a selected replica is shown."""
+        """Hides the lines of unselected replicas. Replacement tasks of a selected replica remain visible."""
         snapshot, hidden = self.ui.cluster.snapshot, frozenset[str]()
         if self.selected_replicas:
             hidden = frozenset(
-                one for one in self.buffer.sources if replica(snapshot, one) not in self.selected_replicas
+                source for source in self.buffer.sources if replica(snapshot, source) not in self.selected_replicas
             )
         if hidden != self.buffer.hidden:
             self.buffer.show(hidden=hidden)
 
     def _next_source(self) -> None:
-        """Cycles through all replicas together, then each one alone."""
+        """Cycles the source filter: all replicas, then each replica in turn."""
         order = ["", *self.replicas]
         if len(order) < 3:
             self.ui.hint("There is only one source.")
@@ -304,7 +309,7 @@ class LogsPage(TextPage):
         return "".join(format_for_file(line, self.view.look) + "\n" for line in self.buffer.lines())
 
     def clipboard_text(self) -> str:
-        """The newest lines, as many as the view has rows."""
+        """Returns the newest log lines, at most one screenful."""
         return "\n".join(strip(line.text) for line in self.buffer.lines()[-max(self.view.size.height, 1) :])
 
     def file_name(self, ctx: RenderContext) -> str:
@@ -314,7 +319,7 @@ class LogsPage(TextPage):
     # Title and status bar
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        parts = [self.hits, "only hits" if self.buffer.only_hits else "", self.buffer.search.problem]
+        parts = [self.hits, "only matches" if self.buffer.only_hits else "", self.buffer.search.problem]
         shown = (
             next(iter(self.selected_replicas))
             if len(self.selected_replicas) == 1
@@ -331,30 +336,33 @@ class LogsPage(TextPage):
             "" if not all(feed.over for feed in feeds) else next(iter(feeds)).over if len(feeds) == 1 else "all ended"
         )
         containers = filter(None, map(ctx.snapshot.containers.get, (key.id for key in self._feeds)))
-        unresponsive = {one.node_id for one in containers if is_stale(one.node_id, ctx)}
+        unresponsive = {container.node_id for container in containers if is_stale(container.node_id, ctx)}
         names = listing(sorted(map(ctx.snapshot.node_name, unresponsive | self._outages.missing.keys())))
         if any(feed.lost for feed in feeds):
             state: Line = ((f"{sym('changing')} connection lost, retrying", "chg"),)
         elif any(feed.waiting for feed in feeds):
-            state = ((f"{sym('changing')} loading", "chg"), (f", but {names} does not answer" if names else "", "warn"))
+            state = (
+                (f"{sym('changing')} loading", "chg"),
+                (f", but {names} does not respond" if names else "", "warn"),
+            )
         elif all(feed.unreadable for feed in feeds) and not self.buffer.received:
             state = ((f"{sym('look')} unreadable", "warn"),)
         elif self._since[1] and not self.buffer.received:
             key = self.ui.keymap.key("logs.since") or ":since"
-            state = ((f"nothing {self._since[0]}", ""), (f"   {key} goes further back", "muted"))
+            state = ((f"no lines {self._since[0]}", ""), (f"   {key} goes further back", "muted"))
         elif end_reason:
             state = ((f"{sym('ended')} {end_reason}", "muted"),)
         elif self.view.follow and names:
-            state = ((f"{sym('look')} following without {names}", "warn"),)
+            state = ((f"{sym('look')} following, except {names}", "warn"),)
         elif self.view.follow:
             state = ((sym("ok"), "ok"), (" following", ""))
         else:
-            state = ((f"{sym('look')} stopped", "warn"), ("   s or G follows", "muted"))
+            state = ((f"{sym('look')} paused", "warn"), ("   s or G to follow", "muted"))
         rate = f"{plural(round(sum(feed.rate() for feed in feeds)), 'line')}/s"
         # At 80 columns, the rate does not fit beside the key hint and the oldest timestamp.
         parts = [] if end_reason or (not self.view.follow and self.size.width < 100) else [rate]
         # The buffer's count includes marks.
-        parts.append(f"{plural(min(self.buffer.stored, self.buffer.received), 'line')} kept")
+        parts.append(f"{plural(min(self.buffer.stored, self.buffer.received), 'line')} buffered")
         if self.buffer.dropped:
             parts[-1] = f"last {parts[-1]}"
         oldest = self.buffer[0] if len(self.buffer) else None
@@ -365,6 +373,6 @@ class LogsPage(TextPage):
         self.status.show([BarItem((("  ", ""), *state)), BarItem((("   " + "   ".join(parts), "muted"),))])
 
     def on_log_view_followed(self, message: LogView.Followed) -> None:
-        """Updates the status when scrolling starts or stops following."""
+        """Updates the status when the view starts or stops following the end of the log."""
         message.stop()
         self._show_status()

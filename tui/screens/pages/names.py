@@ -1,5 +1,6 @@
-"""``:names``: compares a container's DNS answers with the swarm's expected records, and shows each address's
-targets.
+"""``:names``: compares a container's DNS answers with the records that the swarm should serve.
+
+Also shows the backends behind each address.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ _DNS_KINDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
 class NamesPage(ListPage):
-    """Resolves names for the service, task or container in its scope, on opening and on ``r``."""
+    """Shows the results of DNS lookups made from inside the service, task or container in ``location.scope``."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, names_table(lambda: self._names), "names")
@@ -45,7 +46,7 @@ class NamesPage(ListPage):
         self.targets_rule = TitleRule(id="behind-rule")
         self._names: DnsReport | None = None
         self._pinged: dict[str, dict[tuple[str, str], str]] = {}
-        """Probe results by name."""
+        """Results of pinging the backends, by DNS name."""
         self._tried: set[str] = set()
         self._lookup_task: asyncio.Task[None] | None = None
         self._lookup_number = 0
@@ -70,7 +71,7 @@ class NamesPage(ListPage):
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Places the targets below the list or, if there is little room, in the detail pane."""
+        """Returns the pane positions, with the selected DNS name's backends below the table if there is room."""
         regions = super().regions(width, height)
         table = regions.get("list")
         if self.shape.detail_width and table is not None and height >= 24:
@@ -95,6 +96,12 @@ class NamesPage(ListPage):
             self._outdated, self._due = True, 0.0
             self._lookup_if_outdated()
 
+    def close(self) -> None:
+        """Cancels a lookup in progress, along with any prompt that it is waiting on."""
+        super().close()
+        if self._lookup_task is not None and self._lookup_task.cancel():
+            self._outdated, self._due = True, 0.0
+
     def is_listed(self, ctx: RenderContext) -> bool:
         return self._names is not None
 
@@ -108,7 +115,7 @@ class NamesPage(ListPage):
         return super().tick(now)
 
     def _lookup_if_outdated(self) -> None:
-        """Starts a lookup once the required kinds are listed, and again some time after they change."""
+        """Starts the DNS lookups if services, tasks or networks have changed, at most once per refresh interval."""
         snapshot = self.ui.cluster.snapshot
         listed = (_DNS_KINDS if snapshot.is_manager else {Kind.NETWORK}) <= snapshot.listed.keys()
         idle = self._lookup_task is None or self._lookup_task.done()
@@ -140,7 +147,7 @@ class NamesPage(ListPage):
             self.show_all()
 
     async def _probe(self, name: str) -> None:
-        """Sends packets to the targets of the name under the cursor."""
+        """Pings the tasks that the DNS name ``name`` leads to, if it is still selected and has not been probed yet."""
         from backends.names.targets import backend_sets, ping_backends
 
         row, names = self.table.cursor_row, self._names
@@ -162,22 +169,22 @@ class NamesPage(ListPage):
         row = self.one_row()
         if row is not None:
             fix = row.fault.fix if row.fault is not None else ""
-            self.ui.copy(fix or row.known.name, "the mend" if fix else row.known.name)
+            self.ui.copy(fix or row.entry.name, "the fix" if fix else row.entry.name)
 
     # Drawing
 
     def title_counts(self, ctx: RenderContext) -> Line:
         names = self._names
         if names is None:
-            return (("asking", "chg"),)
+            return (("resolving", "chg"),)
         if names.endpoint is None or not names.rows:
             return ()
         if names.problem:
-            return (("not asked", "warn"),)
+            return (("not checked", "warn"),)
         count, faults = sum(len(row.answers) for row in names.rows), sum(row.fault is not None for row in names.rows)
-        more = f" asked by {names.endpoint.name} in {names.seconds:.1f} s" if self.shape.detail_width else ""
+        more = f" resolved from {names.endpoint.name} in {names.seconds:.1f} s" if self.shape.detail_width else ""
         summary = (f"{plural(count, 'name')}{more}, ", "muted")
-        return (summary, (plural(faults, "fault") if faults else "no fault", "err" if faults else "ok"))
+        return (summary, (plural(faults, "fault") if faults else "no faults", "err" if faults else "ok"))
 
     def show_detail(self) -> None:
         super().show_detail()
@@ -205,5 +212,5 @@ class NamesPage(ListPage):
 
     def show_rules(self) -> None:
         super().show_rules()
-        title = "Its targets, and the same names elsewhere" if self.table.cursor_row is not None else ""
+        title = "Targets and other replicas" if self.table.cursor_row is not None else ""
         self.targets_rule.show(((title, ""),), (), active=False)

@@ -28,12 +28,13 @@ _RECHECK_INTERVAL = 60.0
 
 
 class OverviewPage(ListPage):
-    """List of findings, with a summary of the whole swarm in place of a detail pane."""
+    """Page with the problems found in the swarm, and a summary of the whole swarm below them."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, FINDINGS, "overview")
         self.body = LinesView(id="body", margin=0)
         self._rows = 1
+        self._summary_rows = 0
         self._health: object = None
         self._findings: object = None
         self._last_check = 0.0
@@ -48,11 +49,11 @@ class OverviewPage(ListPage):
 
     @property
     def has_detail(self) -> bool:
-        """Always false: each finding shows its error and keys inline."""
+        """Always false: the overview has no detail pane, because each finding shows its details in the list."""
         return False
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        return regions_of(overview_areas(width, height, self._rows, self.shape))
+        return regions_of(overview_areas(width, height, self._rows, self.shape, self._summary_rows))
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
@@ -63,6 +64,8 @@ class OverviewPage(ListPage):
         elif current is not self._findings:
             self.table.update(frame.ctx)
             self._show_body()
+        elif changes.load:
+            self._show_body()
         self._findings = current
 
     def show_all(self) -> None:
@@ -70,19 +73,24 @@ class OverviewPage(ListPage):
         self._show_body()
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        """Needs only the engine: without a leader, the no-quorum block replaces the swarm's objects."""
+        """Returns whether the engine info has loaded.
+
+        Swarm objects are not required, because the page shows a no-quorum notice instead if the swarm has no leader.
+        """
         return ctx.snapshot.engine is not None
 
     def title_counts(self, ctx: RenderContext) -> Line:
         return titles.findings(self.table.shown, self.table.total)
 
     def tick(self, now: float) -> bool:
-        """Updates the ages shown below the findings."""
+        """Updates ages and service health, and periodically repeats the network checks. Returns whether the summary
+        changed.
+        """
         if self.ctx is None:
             return False
-        if self.ctx.snapshot.examined and now - self._last_check > _RECHECK_INTERVAL:
+        if self.ctx.snapshot.network_faults and now - self._last_check > _RECHECK_INTERVAL:
             self._last_check = now
-            self.ui.start_task(self._recheck(), "the examination")
+            self.ui.start_task(self._recheck(), "network check")
         before = self.body.lines
         self.ctx = replace(self.ctx, now=now)
         health = services_health(self.ctx.snapshot, now)
@@ -94,7 +102,7 @@ class OverviewPage(ListPage):
         return self.body.lines != before
 
     async def _recheck(self) -> None:
-        """Checks whether the doctor's findings still apply."""
+        """Runs the network checks of ``:doctor`` again, to see whether the reported faults still exist."""
         from backends.doctor.examine import examine
 
         await examine(self.ui.cluster)
@@ -105,18 +113,26 @@ class OverviewPage(ListPage):
             return
         finding_rows = FINDINGS.rows(ctx.snapshot, self.location)
         rows = lines_needed(FINDINGS, finding_rows, ctx, self.size.width)
-        if rows != self._rows:
-            self._rows = rows
-            self.relayout()
-        width, height = self.body.size
+        # The body has its new size only after the next layout, and lines for its old size would overflow.
+        body = overview_areas(*self.size, rows, self.shape).get("body")
+        width, height = (body.width, body.height) if body else (0, 0)
         lines: tuple[Line, ...] = ()
         if ctx.snapshot.manager_problem and ctx.snapshot.is_manager:
             lines = states.no_quorum(ctx, max(20, width))
         elif width and height:
             lines = overview(ctx, width, height)
+        if (rows, len(lines)) != (self._rows, self._summary_rows):
+            self._rows, self._summary_rows = rows, len(lines)
+            self.relayout()
         if not lines and ctx.snapshot.link.state is LinkState.CONNECTING:
             lines = ((), (("  ", ""), *states.connecting(ctx, self.ui.session)))
         self.body.show(lines, stale=self.stale)
+
+    def on_resize(self) -> None:
+        """Redraws the swarm summary. Its pane may need more rows after a page resize, even if that pane was not
+        resized.
+        """
+        self._show_body()
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
         message.stop()

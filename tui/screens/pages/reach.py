@@ -13,7 +13,7 @@ from backends.api import Interest
 from backends.errors import BackendError
 from backends.folders import abbreviate as short_path
 from backends.model import Key, Kind, Node
-from backends.ssh.report import Reach
+from backends.ssh.report import NodeAccessStatus
 from backends.ssh.target import NodeMapping, mapping_of
 from tui.bridge import Frame
 from tui.config_nodes import ConfigWriteError
@@ -38,26 +38,26 @@ FORM_ROWS = 18
 
 
 class ReachPage(OwnKeysPage):
-    """Shows the node that is the last object of its scope. Drafts are kept until the program exits."""
+    """Form for the SSH settings of the node in ``location.scope``. Unsaved edits are kept until the program exits."""
 
     def __init__(self, location: Location) -> None:
         super().__init__("reach")
         self.location = location
-        self.rule = TitleRule(id="story-rule")
-        self.report = LinesView(id="story")
+        self.rule = TitleRule(id="report-rule")
+        self.report = LinesView(id="report")
         self.line = VLine(id="reach-line")
         self.form_rule = TitleRule(id="form-rule")
         self.form = LinesView(id="form")
         self.lay_out(self.regions)
         self._field_starts: list[int] = []
-        """The first row of each field, and of the button."""
+        """Index of the first line of each field of the SSH settings form, and of its save button."""
         self._ctx: RenderContext | None = None
         self._drafts: dict[str, MappingDraft] = {}
         self._at = 0
         self._edit = LineEdit()
         self._on_form = True
         self._testing: asyncio.Task[None] | None = None
-        self._tested: Reach | None = None
+        self._tested: NodeAccessStatus | None = None
 
     def compose(self) -> ComposeResult:
         yield self.rule
@@ -67,14 +67,17 @@ class ReachPage(OwnKeysPage):
         yield self.form
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Places the form beside the connection report, or above it."""
+        """Returns the pane positions.
+
+        The SSH settings form is beside the node's SSH connection status if there is room, otherwise above it.
+        """
         if width >= SIDE_BY_SIDE_WIDTH:
             right = min(76, max(54, width * 2 // 5))
             left = width - right - 1
             self.line.show({0: "┬"})
             return {
-                "story-rule": Region(0, 0, left, 1),
-                "story": Region(0, 1, left, height - 1),
+                "report-rule": Region(0, 0, left, 1),
+                "report": Region(0, 1, left, height - 1),
                 "reach-line": Region(left, 0, 1, height),
                 "form-rule": Region(left + 1, 0, right, 1),
                 "form": Region(left + 1, 1, right, height - 1),
@@ -83,27 +86,27 @@ class ReachPage(OwnKeysPage):
         return {
             "form-rule": Region(0, 0, width, 1),
             "form": Region(0, 1, width, form),
-            "story-rule": Region(0, 1 + form, width, 1),
-            "story": Region(0, 2 + form, width, max(0, height - form - 2)),
+            "report-rule": Region(0, 1 + form, width, 1),
+            "report": Region(0, 2 + form, width, max(0, height - form - 2)),
         }
 
     # The node and its draft
 
     @property
     def node(self) -> Node | None:
-        """The node, as long as it is in the swarm."""
+        """The node whose SSH settings are shown, or ``None`` if it is no longer in the swarm."""
         key = self.location.scope[-1] if self.location.scope else None
         return self._ctx.snapshot.nodes.get(key.id) if key is not None and self._ctx is not None else None
 
     @property
-    def reach(self) -> Reach | None:
+    def reach(self) -> NodeAccessStatus | None:
         """The node's current SSH state."""
         node = self.node
         return self._ctx.reach.get(node.id) if node is not None and self._ctx is not None else None
 
     @property
     def saved(self) -> MappingDraft:
-        """The mapping as saved in the configuration."""
+        """The node's SSH settings as saved in the configuration."""
         node = self.node
         if node is None:
             return MappingDraft("")
@@ -112,7 +115,7 @@ class ReachPage(OwnKeysPage):
 
     @property
     def draft(self) -> MappingDraft:
-        """The mapping being edited."""
+        """The node's SSH settings as currently edited."""
         node = self.node
         return self._drafts.get(node.id, self.saved) if node is not None else MappingDraft("")
 
@@ -122,7 +125,7 @@ class ReachPage(OwnKeysPage):
 
     @property
     def _field(self) -> str:
-        """The field with the cursor; empty on the button below them."""
+        """Name of the focused form field; empty if the save button has the focus."""
         return FIELDS[self._at] if self._at < len(FIELDS) else ""
 
     def _set(self, field: str, value: str) -> None:
@@ -139,7 +142,9 @@ class ReachPage(OwnKeysPage):
     # Testing and saving
 
     def _is_valid(self) -> bool:
-        """Checks the draft; moves to the first field with an error and shows it."""
+        """Returns whether the edited SSH settings are valid. If not, focuses the first invalid field and shows its
+        error.
+        """
         invalid_field = first_problem(self.draft)
         if invalid_field:
             self._move(True, FIELDS.index(invalid_field))
@@ -198,7 +203,7 @@ class ReachPage(OwnKeysPage):
             nodes.map(mappings)
             screen.call("node-try", node.id)
         live = self.reach is not None and self.reach.problem is None and bool(self.reach.how)
-        later = "; used from the next connection on" if live else ""
+        later = "; applies to the next connection" if live else ""
         screen.show_message(f"saved {draft.name} to {short_path(str(store.path))}{later}")
 
     # Called by the screen
@@ -256,8 +261,8 @@ class ReachPage(OwnKeysPage):
         if self._on_form:
             return self.mode_footer(width)
         key = self.ui.keymap.key
-        hints = [(key("pane.next"), "to the form"), (key("node.try"), "try now"), (key("node.keys"), "host keys")]
-        hints += [(key("shell.node"), "shell there"), (key("reach.save") if width >= 100 else "", "save")]
+        hints = [(key("pane.next"), "form"), (key("node.try"), "connect"), (key("node.keys"), "host keys")]
+        hints += [(key("shell.node"), "node shell"), (key("reach.save") if width >= 100 else "", "save")]
         return line(" ", titles.keys(*hints, (key("help"), "help"), (key("back"), "back")))
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
@@ -364,9 +369,9 @@ class ReachPage(OwnKeysPage):
         if node is None:
             self.report.show([(("The node has left the swarm.", "strong bold"),)])
             self.form.show(())
-            self.form_rule.show((("Mapping", ""),), (), active=False)
+            self.form_rule.show((("SSH settings", ""),), (), active=False)
             return
-        trying = f"trying {node.name} with this draft" if self._testing is not None else ""
+        trying = f"testing {node.name} with this draft" if self._testing is not None else ""
         width = max(20, self.report.text_width)
         self.report.show(login_rows(node, self.reach, self._tested, trying, ctx, width))
         reach, draft, saved = self.reach, self.draft, self.saved
@@ -384,7 +389,7 @@ class ReachPage(OwnKeysPage):
             self._on_form,
             target,
             node.hostname,
-            self.ui.keymap.own.shown("reach.save"),
+            self.ui.keymap.mode_keys.shown("reach.save"),
         )
         rows, starts = form_rows(form, max(30, self.form.text_width))
         self.form.show(rows)
@@ -392,8 +397,8 @@ class ReachPage(OwnKeysPage):
         self.form.reveal(min(starts[self._at] + 1, len(rows) - 1))
         self.form.reveal(starts[self._at])
         count = sum(draft.value(field) != saved.value(field) for field in FIELDS)
-        note: Line = ((f"draft, {count} changed", ""),) if count else (("as saved", "muted"),)
-        self.form_rule.show(((f"Mapping of {node.name}", ""),), note, active=self._on_form)
+        note: Line = ((f"draft, {count} changed", ""),) if count else (("unchanged", "muted"),)
+        self.form_rule.show(((f"SSH settings of {node.name}", ""),), note, active=self._on_form)
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
         message.stop()

@@ -1,4 +1,4 @@
-"""Page of a rollout: progress, replicas with their attempts, timeline, and events of its service."""
+"""Page that follows a service's rolling update: progress, the tasks of each replica, a timeline and events."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ LOOK_BACK = 2000
 _FULL_TIMELINE_HEIGHT = 24
 
 
-def _lane_of(row: AttemptRow) -> tuple[int, str]:
+def _replica_of(row: AttemptRow) -> tuple[int, str]:
     return row.slot, "" if row.slot else row.node_id
 
 
@@ -50,10 +50,10 @@ class RolloutPage(ListPage):
         self.time = LinesView(id="time", margin=2)
         self._run: Rollout | None = None
         self._cache_key: tuple[Snapshot | None, int, str] = (None, 0, "")
-        """Inputs of the cached rollout."""
+        """The inputs from which the cached rollout was computed."""
         self._cursor_placed = False
-        self._lane: tuple[int, str] | None = None
-        """Slot, or node of a global service, under the cursor."""
+        self._replica: tuple[int, str] | None = None
+        """The replica under the cursor, identified by its slot or, for a global service, by its node."""
 
     def compose(self) -> ComposeResult:
         yield self.rule
@@ -75,7 +75,7 @@ class RolloutPage(ListPage):
         return not self.shape.detail_width
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Title and summary span the full width; below them are the list panes, with the timeline in between."""
+        """Returns the pane positions, from the top: summary, list of replicas, timeline and events."""
         top = 1 + min(3 if self._small else 6, max(0, height - 4))
         shape = self.shape
         events = min(shape.events, max(1, (height - top) // 4)) if self.has_events else 0
@@ -106,7 +106,10 @@ class RolloutPage(ListPage):
         return regions
 
     def _timeline_rows(self, room: int) -> int:
-        """Returns the timeline's height: a scale, up to eight replicas and a legend, if the list keeps enough rows."""
+        """Returns the height of the rolling update's timeline pane, or 0 if it does not fit.
+
+        ``room`` is the number of rows available for the timeline and the replica list together.
+        """
         return 10 if room >= _FULL_TIMELINE_HEIGHT else 7 if room >= 17 else 0
 
     # The rollout
@@ -130,16 +133,18 @@ class RolloutPage(ListPage):
 
     @property
     def run(self) -> Rollout | None:
-        """The rollout as currently shown."""
+        """The current state of the service's rolling update, or ``None`` if the service does not exist."""
         ctx, key = self.ctx, self._key
         return self._run_of(ctx.snapshot, key.id) if ctx is not None and key is not None else None
 
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Opens a rollout. For a new one, the cursor will go to its first problem."""
+        """Shows a service's rolling update. Unless ``location`` has a cursor, selects the first failed or changing
+        replica.
+        """
         if location.scope != self.location.scope:
-            self._cursor_placed, self._lane = False, None
+            self._cursor_placed, self._replica = False, None
         self._cursor_placed = self._cursor_placed or location.cursor is not None
         super().open(location, ctx)
 
@@ -149,21 +154,21 @@ class RolloutPage(ListPage):
             return
         self._cursor_placed = True
         rows = self.table.rows_shown
-        failed = [one for one in rows if one.step in (ReplicaStep.FAILED, ReplicaStep.PENDING)]
-        busy = [one for one in rows if one.step in (ReplicaStep.RETRYING, ReplicaStep.STARTING, ReplicaStep.STOPPING)]
-        for one in (*failed[:1], *busy[:1])[:1]:
-            self.table.move_to(one.key)
+        failed = [row for row in rows if row.step in (ReplicaStep.FAILED, ReplicaStep.PENDING)]
+        busy = [row for row in rows if row.step in (ReplicaStep.RETRYING, ReplicaStep.STARTING, ReplicaStep.STOPPING)]
+        for row in (*failed[:1], *busy[:1])[:1]:
+            self.table.move_to(row.key)
 
-    def _stay_on_lane(self) -> None:
-        """Puts the cursor on the next task of its slot when the one under it was replaced."""
+    def _stay_on_replica(self) -> None:
+        """Keeps the cursor on the same replica when its task is replaced by a new one."""
         row = self.table.cursor_row
-        if row is None and self._lane is not None:
-            row = next((one for one in reversed(self.table.rows_shown) if _lane_of(one) == self._lane), None)
+        if row is None and self._replica is not None:
+            row = next((one for one in reversed(self.table.rows_shown) if _replica_of(one) == self._replica), None)
             if row is not None:
                 self.table.follow(row.key)
                 self.show_detail()
         if row is not None:
-            self._lane = _lane_of(row)
+            self._replica = _replica_of(row)
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
@@ -171,7 +176,9 @@ class RolloutPage(ListPage):
             self._show_summary_and_timeline()
 
     def tick(self, now: float) -> bool:
-        """Advances the timeline and the monitoring periods, which end without an event."""
+        """Updates the timeline and the replica states, since the engine sends no event when ``--update-monitor``
+        expires.
+        """
         if self.ctx is None:
             return False
         before, steps = self.time.lines, self._steps()
@@ -184,7 +191,7 @@ class RolloutPage(ListPage):
 
     def _steps(self) -> tuple[object, ...]:
         run = self.run
-        return () if run is None else (run.phase, *(lane.step for lane in run.replicas))
+        return () if run is None else (run.phase, *(replica.step for replica in run.replicas))
 
     def close(self) -> None:
         self.spec_diff.stop()
@@ -194,7 +201,7 @@ class RolloutPage(ListPage):
 
     @property
     def interest(self) -> Interest:
-        """The tasks of the service, wherever the cursor is."""
+        """The data to keep up to date, which always includes the service's tasks."""
         base = super().interest
         key = self._key
         return replace(base, services=frozenset({key.id})) if key is not None else base
@@ -206,7 +213,7 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def show_rules(self) -> None:
-        """Shows the page's keys in the title, and the count in the list's rule."""
+        """Draws the title bars: key hints for the page, and the replica count for the list."""
         super().show_rules()
         ctx = self.ctx
         if ctx is None:
@@ -223,13 +230,13 @@ class RolloutPage(ListPage):
             self.rule.show(right=keys if self.size.width >= 80 else ())
 
     def _replicas(self, ctx: RenderContext) -> Line:
-        """Number of replicas, not of attempts; with a filter the number of matches."""
+        """Returns the count for the list's title bar: replicas, or matching rows if a filter is set."""
         run = self.run
         if run is None or self.location.filter or self.location.faults or self.table.marks:
             return self.title_counts(ctx)
         return (
             (str(len(run.replicas)), ""),
-            ("   by slot" if all(lane.slot for lane in run.replicas) else "   by node", ""),
+            ("   by slot" if all(replica.slot for replica in run.replicas) else "   by node", ""),
         )
 
     def _show_summary_and_timeline(self) -> None:
@@ -250,9 +257,9 @@ class RolloutPage(ListPage):
             else head_lines(run, ctx, width, changed_settings)
         )
         self.head.show(lines, stale=self.stale)
-        self._stay_on_lane()
+        self._stay_on_replica()
         height = self.time.size.height
-        rows, unit = timeline(run, ctx, max(40, self.time.text_width), height, self._lane) if height else ((), "")
+        rows, unit = timeline(run, ctx, max(40, self.time.text_width), height, self._replica) if height else ((), "")
         self.time.show(rows, stale=self.stale)
         self.time_rule.show((("Timeline", ""),), ((unit, ""),) if unit else (), active=False, warn=self.stale)
 
@@ -264,10 +271,11 @@ class RolloutPage(ListPage):
         width = max(10, self.strip.text_width)
         events = newest_of(self.ui.cluster.events, key.id, rows)
         self.strip.show([event_line(event, ctx, width) for event in events], stale=self.disconnected)
-        right = titles.keys((self.ui.keymap.key("view.events"), "opens"))
+        events_key = self.ui.keymap.key("view.events")
+        right = titles.keys((events_key and f"{events_key}:", "all events"))
         if self.disconnected:
             right = titles.stream_ended(ctx)
-        self.events_rule.show((("Last event" if rows == 1 else "Events of the service", ""),), right, active=False)
+        self.events_rule.show((("Last event" if rows == 1 else "Service events", ""),), right, active=False)
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
         super().on_lines_view_resized(message)
@@ -278,7 +286,7 @@ class RolloutPage(ListPage):
         self._show_summary_and_timeline()
 
     def _on_diff_loaded(self) -> None:
-        """Redraws once the changed settings have loaded."""
+        """Redraws once the names of the service settings that the update changed have loaded."""
         if self.is_mounted:
             super().show_detail()
             self._show_summary_and_timeline()

@@ -1,4 +1,4 @@
-"""Loads which settings a rollout changed, once and on demand."""
+"""Lazily loads and caches the names of the settings that a rollout changed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class RolloutDiffLoader:
-    """Caches the changed settings for one page."""
+    """Finds the settings that a service update changed by comparing ``Spec`` with ``PreviousSpec``, and caches them."""
 
     def __init__(self, cluster: Callable[[], Cluster]) -> None:
         self._cluster = cluster
@@ -33,9 +33,10 @@ class RolloutDiffLoader:
         task.add_done_callback(self._running.discard)
 
     def changed_settings(self, run: Rollout, on_loaded: Callable[[], None]) -> tuple[str, ...]:
-        """Returns the names of the changed settings, excluding the image.
+        """Returns the names of the service settings that an update changed, excluding the image.
 
-        Empty until they have loaded, or if the swarm no longer has the previous spec.
+        The first call starts loading them and returns an empty tuple; ``on_loaded`` is called when they are ready. Also
+        empty if the swarm no longer has the previous spec.
         """
         if run.service.update is None or not run.service.previous_image:
             return ()

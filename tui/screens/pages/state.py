@@ -1,4 +1,4 @@
-"""Whole-screen page for when there is nothing to show: no engine, or no access."""
+"""Full-screen error page, shown when there is no engine or access to it is denied."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _MOVES = {"up": "up", "down": "down", "pageup": "page-up", "pagedown": "page-dow
 
 
 class StatePage(Page):
-    """Shows the error, its evidence and numbered suggestions."""
+    """Page that shows why the Docker engine cannot be used, with numbered suggestions for fixing it."""
 
     def __init__(self) -> None:
         super().__init__("state")
@@ -28,7 +28,6 @@ class StatePage(Page):
         yield self.view
 
     def show_state(self, screen: WholeScreen) -> None:
-        """Sets the state to show."""
         self._shown = screen
         if self.ready:
             self._show()
@@ -45,7 +44,9 @@ class StatePage(Page):
         self.view.focus()
 
     def key(self, key: str) -> bool:
-        """Handles the page's keys: numbered suggestions, copy, demo and retry."""
+        """Handles a key: scrolls, copies a suggested command, starts the demo, retries or quits. Returns whether it was
+        handled.
+        """
         screen = self.ui
         copies = self._shown.copies if self._shown else ()
         if key in _MOVES:
@@ -70,11 +71,11 @@ class StatePage(Page):
     def footer(self, width: int) -> Line | None:
         copies = self._shown.copies if self._shown else ()
         key = self.ui.keymap.key
-        first = copies[0] if copies and len(copies[0]) <= width // 3 else "the command at 1"
+        first = copies[0] if copies and len(copies[0]) <= width // 3 else "command 1"
         pairs = [
             ("c", f"copy {first}"),
-            (key("refresh"), "try again"),
+            (key("refresh"), "retry"),
             (str(len(copies)), "demo"),
             (key("quit"), "quit"),
         ]
-        return line(" ", keys(*pairs), ("  ", ""), keys((":ctx", "other context")))
+        return line(" ", keys(*pairs), ("  ", ""), keys((":ctx", "switch context")))

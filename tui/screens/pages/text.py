@@ -1,4 +1,4 @@
-"""Base of all text pages: a view below a title rule that can be scrolled, searched with ``/``, copied and saved."""
+"""Base class of pages that show text, which can be scrolled, searched, copied and saved."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tui.widgets.scrolling import MOVES
 
 
 class TextPage(Page):
-    """Shows text about the last object of its scope."""
+    """Shows text about the last object in ``location.scope``."""
 
     TITLE = ""
 
@@ -42,27 +42,26 @@ class TextPage(Page):
     # For subclasses to override
 
     def text(self) -> str:
-        """The whole text, as it is saved."""
+        """The page's full text, for saving to a file."""
         raise NotImplementedError
 
     def clipboard_text(self) -> str:
-        """Returns the text to copy."""
+        """Returns the text that the copy action puts on the clipboard; by default, the full text."""
         return self.text()
 
     def file_name(self, ctx: RenderContext) -> str:
-        """Default name for saving."""
         return f"{self.page_id}.txt"
 
     def title(self, ctx: RenderContext) -> Line:
-        """Returns the left part of the title rule."""
+        """Returns the left part of the title bar; by default, a breadcrumb to the object."""
         return titles.path(ctx.snapshot, self.location, self.TITLE)
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """Returns the right part of the title rule."""
+        """Returns the right part of the title bar; by default, the number of search matches."""
         return ((self.hits, ""),) if self.hits else ()
 
     def as_of(self, ctx: RenderContext) -> Line:
-        """Returns the age of stale text, or the reason, to replace the right part of the title rule."""
+        """Returns a title bar warning that the text is out of date, such as its age; empty if the text is current."""
         return ()
 
     # Queried by the screen
@@ -95,7 +94,7 @@ class TextPage(Page):
         match name:
             case "next-match" | "previous-match":
                 if not self.view.step(1 if name == "next-match" else -1):
-                    self.ui.hint("No hits." if self.location.filter else "Search with / first.")
+                    self.ui.hint("No matches." if self.location.filter else "Search with / first.")
                 self._show_rule()
             case "copy-page":
                 text = self.clipboard_text()
@@ -119,11 +118,17 @@ class TextPage(Page):
 
     @property
     def hits(self) -> str:
-        """Text such as ``match 3 of 12``; empty if there is no search."""
+        """The search status, such as ``match 3 of 12``; empty if there is no search."""
         if not self.location.filter:
             return ""
         current, total = self.view.current, self.view.matches
-        return f"hit {number(current)} of {number(total)}" if current else plural(total, "hit") if total else "no hit"
+        return (
+            f"match {number(current)} of {number(total)}"
+            if current
+            else plural(total, "match", "matches")
+            if total
+            else "no matches"
+        )
 
     def _show_rule(self) -> None:
         ctx = self._ctx

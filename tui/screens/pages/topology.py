@@ -1,4 +1,4 @@
-"""Matrix of services and networks, with the reachability of the service under the cursor."""
+"""Page with a matrix of services and their networks, and what the selected service can reach."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tui.widgets.scrolling import MOVES
 
 
 class TopologyPage(Page):
-    """The matrix with its cursor, and the detail beside or below it."""
+    """Shows the service-by-network matrix, with a detail pane beside or below it."""
 
     def __init__(self, location: Location) -> None:
         super().__init__("topology")
@@ -60,7 +60,7 @@ class TopologyPage(Page):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        """Moves the cursor to the object that the location names."""
+        """Shows the matrix, with the cursor on the object given in ``location``."""
         self.location, self._ctx, self._edit = location, ctx, None
         self.model.update(ctx)
         target = location.cursor or (location.scope[-1] if location.scope else None)
@@ -104,7 +104,7 @@ class TopologyPage(Page):
     @property
     def no_target_reason(self) -> str:
         gone = self.model.removed
-        return f"{gone.name} is gone; move the cursor first" if gone is not None else super().no_target_reason
+        return f"{gone.name} no longer exists; move the cursor first" if gone is not None else super().no_target_reason
 
     @property
     def interest(self) -> Interest:
@@ -165,7 +165,7 @@ class TopologyPage(Page):
     def _show_rules(self, ctx: RenderContext, stale: bool, empty: bool) -> None:
         old = titles.as_of(states.read_at(ctx.snapshot, "topology"), ctx.now)
         count = f"{plural(len(self.model.services), 'service')} on {plural(len(self.model.networks), 'network')}"
-        legend = "● attached, with its virtual address   " if self.rule.size.width >= 90 else ""
+        legend = "● attached, with its virtual IP   " if self.rule.size.width >= 90 else ""
         right: Line = old if stale else ((legend, "faint"), (count, ""))
         left = (("Services × networks", ""), *titles.filter_part(self.location.filter, self._edit))
         self.rule.show(left, () if empty else right, active=not self._on_detail, warn=stale)
@@ -177,7 +177,7 @@ class TopologyPage(Page):
     # Widget messages
 
     def on_descendant_focus(self) -> None:
-        """Highlights the focused pane's rule."""
+        """Highlights the focused pane's title bar."""
         if self._ctx is not None:
             self._show()
             self.ui.focus_moved()

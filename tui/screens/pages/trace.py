@@ -1,4 +1,4 @@
-"""Trace page. The trace starts when the page opens and is cancelled when it closes."""
+"""Page that tests each network hop between two endpoints. Leaving the page cancels the test."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _MAX_AGE = 10.0
 
 
 class TracePage(FactsPage):
-    """Traces from the last object of its scope to the target written in its argument."""
+    """Traces connectivity from the last object in ``location.scope`` to the target in ``location.argument``."""
 
     TITLE = "trace"
     NEEDS = _NEEDS | {Kind.CONTAINER}
@@ -42,6 +42,8 @@ class TracePage(FactsPage):
         self._test: asyncio.Task[None] | None = None
         self._report: TraceReport | None = None
         self._problem = ""
+        self._asking = False
+        """Whether the trace is waiting for permission to start helper containers."""
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         report = self._report
@@ -63,12 +65,12 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def _start_trace(self) -> None:
-        """Starts the trace once the data needed to resolve both endpoints is listed."""
+        """Starts the trace once the data needed to resolve both endpoints has loaded."""
         self.close()
-        self._report, self._problem = None, ""
+        self._report, self._problem, self._asking = None, "", False
         snapshot = self.ui.cluster.snapshot
         if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
-            self._test = self.ui.start_task(self._run(), "the trace")
+            self._test = self.ui.start_task(self._run(), "trace")
         self._show(keep=False)
 
     async def _run(self) -> None:
@@ -81,7 +83,8 @@ class TracePage(FactsPage):
             ends = [end_of(snapshot, source), *((end_of(snapshot, to),) if isinstance(to, Key) else ())]
             nodes = [endpoint.node_id for end in ends for endpoint in end.endpoints]
             nodes += snapshot.nodes if to == "" else ()
-            if await prepare_node_access(self.ui, dict.fromkeys(nodes)):
+            if await prepare_node_access(self.ui, dict.fromkeys(nodes), on_ask=lambda: self._set_asking(True)):
+                self._set_asking(False)
                 self._report = await trace(self.ui.cluster, source, to, parsed[1], parsed[2])
             else:
                 self._problem = "Cancelled: nothing was tested."
@@ -91,16 +94,24 @@ class TracePage(FactsPage):
             self._problem = "The trace failed; the log file has the details."
             raise
         finally:
-            self._test = None
+            if self._test is asyncio.current_task():  # a cancelled trace may already have a successor
+                self._test = None
             if self.is_mounted:
                 self._show(keep=False)
+
+    def _set_asking(self, asking: bool) -> None:
+        self._asking = asking
+        self.call_later(self._show)
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         if self._report is not None:
             return trace_lines(self._report, ctx, width)
         if self._problem:
             return (BLANK, ((f"{sym('fail')} {self._problem}", "err"),))
-        return (BLANK, ((f"{sym('changing')} testing every hop from its own network", "chg"),))
+        if self._asking:
+            how = f"; press {self.ui.keymap.key('question.open')} to answer" if self.ui.prompts.deferred else ""
+            return (BLANK, ((f"{sym('look')} waiting for permission to start helper containers{how}", "warn"),))
+        return (BLANK, ((f"{sym('changing')} testing every hop from its own network namespace", "chg"),))
 
     def title(self, ctx: RenderContext) -> Line:
         source = name_of(ctx.snapshot, self.location.scope[-1])
@@ -112,7 +123,7 @@ class TracePage(FactsPage):
         )
 
     def clipboard_text(self) -> str:
-        """Returns the fix command if there is one."""
+        """Returns the command that fixes the fault found by the trace or, if there is none, the page's text."""
         fault = self._report.fault if self._report is not None else None
         return fault.fix if fault is not None and fault.fix else super().clipboard_text()
 
@@ -132,24 +143,24 @@ class TracePage(FactsPage):
         return True
 
     def _open_shell(self) -> None:
-        """Opens a shell on the node that needs the fix."""
+        """Opens a shell on the node where the fault found by the trace must be fixed."""
         fault = self._report.fault if self._report is not None else None
         nodes = relations(self.ui.cluster.snapshot).node_names
         node_id = next((id for id, name in nodes.items() if fault is not None and name == fault.fix_on), None)
         if node_id is not None:
             self.ui.run_shell(Key(Kind.NODE, node_id), ExecRequest())
         else:
-            self.ui.hint("nothing is to be mended on another node")
+            self.ui.hint("nothing to fix on another node")
 
     def _reverse(self) -> None:
-        """Traces in the opposite direction."""
+        """Starts a new trace with the source and target swapped."""
         snapshot, parsed = self.ui.cluster.snapshot, parse_endpoint(self.location.argument)
         try:
             to = target(snapshot, *parsed) if not isinstance(parsed, str) else parsed
         except LookupError as error:
             to = str(error.args[0])
         if not isinstance(to, Key):
-            self.ui.hint(f"{self.location.argument} is outside of the swarm: nothing can be tried from there")
+            self.ui.hint(f"{self.location.argument} is outside the swarm: cannot trace from there")
             return
         source = name_of(snapshot, self.location.scope[-1])
         self.ui.go(replace(self.location, scope=(*self.location.scope[:-1], to), argument=source), replace=True)

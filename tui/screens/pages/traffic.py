@@ -1,4 +1,4 @@
-"""Traffic between services: for one object, or for the whole swarm with a network diagram above the pairs."""
+"""Traffic page: the connections of one object, or all client-server pairs in the swarm below a network diagram."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _PATH_ROWS = 3
 
 
 class TrafficPage(ListPage):
-    """List of pairs. Connections are read on the nodes only while it is shown."""
+    """List of client-server pairs. Connections are sampled on the nodes only while the page is shown."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, traffic_table(self._rows, pairs=True), "traffic")
@@ -59,7 +59,7 @@ class TrafficPage(ListPage):
         return super().has_events and bool(self.location.scope)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        """Places the diagram above the list panes."""
+        """Returns the pane positions, with the network diagram above the list if there is room."""
         wide = bool(self.shape.detail_width) and height >= 30
         drawn = (
             0
@@ -87,7 +87,11 @@ class TrafficPage(ListPage):
         return traffic_rows(traffic, snapshot, of) if traffic is not None else ()
 
     def sample(self, tasks: bool) -> Traffic | None:
-        """Returns the latest traffic sample. New samples are taken only while the page is shown."""
+        """Returns the latest sample of the cluster's connections, grouped by task if ``tasks`` is set, otherwise by
+        service.
+
+        New samples are taken only while the page is shown.
+        """
         if tasks not in self._samples and self.display and self.ctx is not None:
             cluster, ctx = self.ui.cluster, self.ctx
             self._samples[tasks] = cluster.traffic.traffic(ctx.snapshot, ctx.now, tasks=tasks)
@@ -143,16 +147,20 @@ class TrafficPage(ListPage):
     # Drawing
 
     @property
-    def numbers(self) -> tuple[int, int]:
-        """Counts only pairs with traffic; ports and idle neighbours are rows too."""
+    def row_counts(self) -> tuple[int, int]:
+        """The visible and total numbers of client-server pairs with traffic, for the title bar."""
         return sum(row.has_traffic for row in self.table.rows_shown), sum(
             row.has_traffic for row in self.table.rows_in_scope
         )
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        """If the pane with the unused networks and ports is hidden, starts with the key that shows it."""
+        """Returns the row counts for the title bar.
+
+        In the swarm-wide view, the detail pane lists unused networks and ports. If that pane is hidden, the counts are
+        preceded by a hint for the key that shows it.
+        """
         hidden = not self.has_detail and not self.location.scope
-        key = titles.keys((self.ui.keymap.key("pane.detail"), "what nobody used")) if hidden else ()
+        key = titles.keys((self.ui.keymap.key("pane.detail"), "show unused")) if hidden else ()
         return (*key, *((("   ", ""),) if key else ()), *super().title_counts(ctx))
 
     def show_detail(self) -> None:
@@ -160,16 +168,16 @@ class TrafficPage(ListPage):
         self._draw()
 
     def _draw(self) -> None:
-        """Draws the networks, or the path through the selected service."""
+        """Draws the diagram: either all networks, or the busiest call chain through the selected service."""
         width, height = self.map.size
         if self.ctx is None or not height or self.location.scope:
             return
         row: TrafficRow | None = self.table.cursor_row
-        traffic, focus = self.sample(False), row.other.key if row is not None else None
+        traffic, focus = self.sample(False), row.peer.key if row is not None else None
         draw = buses if self.pairs_rule.size.height else path
         lines = draw(traffic, self.ctx, focus, width, height) if traffic is not None and traffic.flows else ()
         self.map.show(lines, stale=self.stale)
 
     def show_rules(self) -> None:
         super().show_rules()
-        self.pairs_rule.show((("Pairs", ""),), (("connections now, and of the last 5 minutes", ""),), active=False)
+        self.pairs_rule.show((("Pairs", ""),), (("connections now and in the last 5 minutes", ""),), active=False)

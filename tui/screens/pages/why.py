@@ -11,7 +11,7 @@ from tui.text.span import Line
 
 
 class WhyPage(FactsPage):
-    """Explains the last object of its scope."""
+    """Explains the problem of the last object in ``location.scope``."""
 
     TITLE = "why"
 

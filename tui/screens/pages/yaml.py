@@ -20,7 +20,7 @@ from tui.text.span import Line, line
 
 
 class YamlPage(InspectPage):
-    """Shows, copies and saves the document with secrets redacted. Its argument is ``json`` or ``yaml``."""
+    """Shows, copies and saves an object's data with secrets redacted. ``location.argument`` is ``json`` or ``yaml``."""
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
@@ -42,19 +42,19 @@ class YamlPage(InspectPage):
     def apply_response(self, document: Json) -> None:
         self._document, self._problem = document, ""
         self._read_at = self.ui.session.clock()
-        self._write()
+        self._render_document()
 
     def apply_error(self, error: BackendError) -> None:
         self._problem = f"{error} {error.hint}".strip()
 
-    def _write(self) -> None:
+    def _render_document(self) -> None:
         if self._document is not None and self._ctx is not None:
             redacted = redacted_body(self._document)
             self._hides = redacted != self._document
             self._raw = render(redacted, self._ctx.snapshot, self._ctx.now, form=self._format)
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
-        waiting = line((self._problem, "err") if self._problem else (f"{sym('changing')} asking the engine", "chg"))
+        waiting = line((self._problem, "err") if self._problem else (f"{sym('changing')} querying the engine", "chg"))
         return self._raw.lines or (waiting,)
 
     def act(self, name: str, arguments: Sequence[str]) -> bool:
@@ -66,7 +66,7 @@ class YamlPage(InspectPage):
         if name != "toggle-json":
             return super().act(name, arguments)
         self.location = replace(self.location, argument="json" if self._format == "yaml" else "yaml")
-        self._write()
+        self._render_document()
         self._show(keep=False)
         return True
 

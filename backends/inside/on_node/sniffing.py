@@ -1,0 +1,151 @@
+"""Sniffs packets in the thread's network namespace, before and after the firewall."""
+
+import ctypes
+import select
+import socket
+import struct
+import time
+from collections.abc import Callable
+from typing import Any
+
+_ATTACH_FILTER = 26
+#: Classic BPF opcodes (linux/filter.h).
+_BYTE, _HALF, _HEADER, _BYTE_BEHIND, _HALF_BEHIND, _WORD_BEHIND = 0x30, 0x28, 0xB1, 0x50, 0x48, 0x40
+_EQUAL, _BITS, _RETURN = 0x15, 0x45, 0x06
+#: BPF offset of a packet's EtherType (SKF_AD_PROTOCOL), valid on any interface.
+_KIND = 0xFFFFF000
+_ALL, _IP, _IP6 = 3, 0x0800, 0x86DD
+_ESP, _UDP, _TCP = 50, 17, 6
+
+
+def attach(sock: socket.socket, program: "list[tuple[int, int, int, int]]") -> None:
+    """Attaches a BPF program to a socket."""
+    buffer = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in program))
+    sock.setsockopt(socket.SOL_SOCKET, _ATTACH_FILTER, struct.pack("@HP", len(program), ctypes.addressof(buffer)))
+
+
+def overlay_filter(port: int) -> "list[tuple[int, int, int, int]]":
+    """Returns a BPF program that matches overlay traffic: VXLAN packets to UDP ``port``, and ESP packets."""
+    return [
+        (_HALF, 0, 0, _KIND),
+        (_EQUAL, 0, 9, _IP),
+        (_BYTE, 0, 0, 9),
+        (_EQUAL, 6, 0, _ESP),
+        (_EQUAL, 0, 6, _UDP),
+        (_HALF, 0, 0, 6),
+        (_BITS, 4, 0, 0x1FFF),  # later fragments have no ports
+        (_HEADER, 0, 0, 0),
+        (_HALF_BEHIND, 0, 0, 2),
+        (_EQUAL, 0, 1, port),
+        (_RETURN, 0, 0, 0xFFFF),
+        (_RETURN, 0, 0, 0),
+    ]
+
+
+#: Filter for TCP SYN and RST packets.
+_SYN_OR_RST = [
+    (_HALF, 0, 0, _KIND),
+    (_EQUAL, 0, 5, _IP),
+    (_BYTE, 0, 0, 9),
+    (_EQUAL, 0, 9, _TCP),
+    (_HEADER, 0, 0, 0),
+    (_BYTE_BEHIND, 0, 0, 13),
+    (_BITS, 5, 6, 0x06),
+    (_EQUAL, 0, 5, _IP6),
+    (_BYTE, 0, 0, 6),
+    (_EQUAL, 0, 3, _TCP),
+    (_BYTE, 0, 0, 53),
+    (_BITS, 0, 1, 0x06),
+    (_RETURN, 0, 0, 0xFFFF),
+    (_RETURN, 0, 0, 0),
+]
+
+
+#: Filter for the packets of ``sending.mark``, whose payload starts with ``dnet``.
+_MARKED = [
+    (_HALF, 0, 0, _KIND),
+    (_EQUAL, 0, 9, _IP),
+    (_HEADER, 0, 0, 0),
+    (_BYTE, 0, 0, 9),
+    (_EQUAL, 3, 0, _ESP),
+    (_EQUAL, 0, 5, _UDP),
+    (_WORD_BEHIND, 0, 0, 8),
+    (_EQUAL, 2, 3, 0x646E6574),
+    (_WORD_BEHIND, 0, 0, 0),
+    (_EQUAL, 0, 1, 0x646E6574),
+    (_RETURN, 0, 0, 0xFFFF),
+    (_RETURN, 0, 0, 0),
+]
+
+
+def connect_attempts(seconds: float) -> "dict[str, Any]":
+    """Records outgoing TCP connection attempts for ``seconds``. Returns the fields of ``responses.ConnectAttempts``."""
+    sock = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
+    attach(sock, _SYN_OR_RST)
+    attempts, end = {}, time.monotonic() + seconds  # type: dict[tuple[str, int], list[int]], float
+    try:
+        while select.select([sock], [], [], max(0.0, end - time.monotonic()))[0]:
+            data, sender = sock.recvfrom(128)
+            family, at, size = (socket.AF_INET, 12, 4) if sender[1] == _IP else (socket.AF_INET6, 8, 16)
+            tcp = data[(data[0] & 15) * 4 if size == 4 else 40 :]
+            ends = [socket.inet_ntop(family, data[at + n * size : at + (n + 1) * size]) for n in (0, 1)]
+            ports, flags = struct.unpack_from("!HH", tcp), tcp[13]
+            if sender[2] == socket.PACKET_OUTGOING and flags & 0x16 == 2:
+                attempts.setdefault((ends[1], ports[1]), [0, 0, 0])[0] += 1
+            elif sender[2] != socket.PACKET_OUTGOING and (ends[0], ports[0]) in attempts:
+                attempts[ends[0], ports[0]][1 if flags & 2 else 2] += 1
+    finally:
+        sock.close()
+    return {"dialled": [list(key) + counts for key, counts in attempts.items()]}
+
+
+def sniff(port: int, seconds: float, ready: "Callable[[], None]", marks: int = 0) -> "dict[str, Any]":
+    """Counts overlay packets for ``seconds``, both before and after the firewall. Returns a ``responses.SniffResult``
+    dict.
+
+    ``ready`` is called once sniffing has started. ``marks`` is the number of dnet-tui's own test packets to expect. If
+    it is not 0, only those are counted, and sniffing stops early once all have passed the firewall.
+    """
+    packet_socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL))
+    attach(packet_socket, _MARKED if marks else overlay_filter(port))
+    raw_sockets = [socket.socket(socket.AF_INET, socket.SOCK_RAW, kind) for kind in (socket.IPPROTO_UDP, _ESP)]
+    for sock in raw_sockets if marks else ():
+        attach(sock, _MARKED)
+    end = time.monotonic() + seconds
+    counts = {}  # type: dict[tuple[str, ...], int]
+    ready()
+    try:
+        while time.monotonic() < end and not (marks and sum(key[0] == "passed" for key in counts) >= marks):
+            for sock in select.select([packet_socket] + raw_sockets, [], [], max(0.0, end - time.monotonic()))[0]:
+                data, sender = sock.recvfrom(256)
+                stage = "passed"
+                if sock is packet_socket:
+                    stage = "sent" if sender[2] == socket.PACKET_OUTGOING else "arrived"
+                key = _mark(data, stage) if marks else _key(data, port, stage)
+                if key:
+                    counts[key] = counts.get(key, 0) + 1
+    finally:
+        for sock in [packet_socket] + raw_sockets:
+            sock.close()
+    return {"packets": [list(key) + [count] for key, count in counts.items()]}
+
+
+def _mark(data: bytes, stage: str) -> "tuple[str, ...]":
+    """Parses a test packet from ``sending.mark`` into (``stage``, source IP, destination IP, payload text)."""
+    text = data[(data[0] & 15) * 4 + (8 if data[9] == _UDP else 0) :].decode("ascii", "replace")
+    return (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]), text)
+
+
+def _key(data: bytes, port: int, stage: str) -> "tuple[str, ...]":
+    """Parses an overlay packet into (``stage``, source IP, destination IP, summary of the inner packet)."""
+    outer = data[(data[0] & 15) * 4 :]
+    ends = (stage, socket.inet_ntoa(data[12:16]), socket.inet_ntoa(data[16:20]))
+    if data[9] == _ESP:
+        return ends + ("encrypted",)
+    if len(outer) < 50 or struct.unpack_from("!H", outer, 2)[0] != port:
+        return ()
+    inner = outer[30:]  # skip the UDP, VXLAN and Ethernet headers
+    if struct.unpack_from("!H", outer, 28)[0] != _IP:
+        return ends + ("arp",)
+    kind = {1: "icmp", _TCP: "tcp", _UDP: "udp"}.get(inner[9], "other")
+    return ends + ("%s %s %s" % (kind, socket.inet_ntoa(inner[12:16]), socket.inet_ntoa(inner[16:20])),)

@@ -1,0 +1,38 @@
+"""Which parts of the header are dropped first when it is narrow."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.tui.stage import NOW, FakeCluster, live
+from tui.frame.header import header
+from tui.frame.session import Session
+from tui.frame.tally import Counts
+from tui.tables.spec import RenderContext
+from tui.text.bar import BarItem, place_items
+from tui.text.span import plain
+
+BAD = (("down", "err", 1),)
+
+
+def shown(counts: Counts, width: int) -> str:
+    session = Session(cluster=FakeCluster(live()), context="demo", demo=True, readonly=True)
+    parts = header(RenderContext(live(), NOW), session, counts, width)
+    left = [BarItem(piece.row, piece.act, piece.drop) for piece in parts.left]
+    right = [BarItem(piece.row, piece.act, piece.drop) for piece in parts.right]
+    return "".join(plain(placed.item.row) for placed in place_items(left, right, width))
+
+
+@pytest.mark.parametrize("width", [56, 58, 60, 62])
+def test_count_with_faults_outlasts_the_node_name(width: int) -> None:
+    # WHEN a node is down and there is no room for all
+    row = shown(Counts(nodes=BAD), width)
+    # THEN the count is shown, and the name of this node is not
+    assert "nodes 2 ✗1" in row
+    assert "manager-1" not in row
+
+
+def test_count_without_faults_is_dropped_first() -> None:
+    row = shown(Counts(services=(("failing", "err", 1),)), 62)
+    assert "svc 2 ✗1" in row
+    assert "nodes" not in row

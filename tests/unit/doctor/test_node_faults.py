@@ -1,0 +1,123 @@
+"""Faults between nodes: one cause is one finding, however many paths and networks it affects."""
+
+from __future__ import annotations
+
+from itertools import permutations
+
+import pytest
+
+from backends.doctor.connectivity import faults
+from backends.doctor.measure import Measurements
+from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.faults.view import NetworkState
+from backends.inside import responses
+from backends.model import Network, Node, Snapshot
+
+DATA, GOSSIP = "4789 udp", ("7946 udp", "7946 tcp")
+NODES = ("one", "two", "three")
+DROP = "raw [9:900] -A PREROUTING -s 10.0.0.1/32 -p udp -m udp --dport 4789 -j DROP"
+
+
+def view(mtus: dict[str, int] | None = None, rules: tuple[str, ...] = ()) -> NetworkState:
+    """Three nodes, 10.0.0.1 and on; ``rules`` are those of the second."""
+    nodes = {id: Node(id=id, hostname=id, state="ready", address=f"10.0.0.{at}") for at, id in enumerate(NODES, 1)}
+    seen = {
+        id: responses.NodeNetState(
+            interfaces=(
+                responses.NetInterface(name="eth0", mtu=(mtus or {}).get(id, 1500), addresses=(f"{node.address}/24",)),
+            ),
+            rules=rules if id == "two" else (),
+        )
+        for id, node in nodes.items()
+    }
+    networks = {id: Network(id=id, name=id, driver="overlay", scope="swarm") for id in ("back", "front")}
+    return NetworkState(Snapshot(nodes=nodes, networks=networks), nodes=seen)
+
+
+def measured(
+    lost: dict[tuple[str, str, str], str], large: frozenset[str] = frozenset(), silent: frozenset[str] = frozenset()
+) -> Measurements:
+    """All port checks pass except ``lost``. Overlays drop all packets of ``silent`` nodes, and full-size ones of
+    ``large``.
+    """
+    port_checks = {
+        (a, b, port): lost.get((a, b, port), "ok") for a, b in permutations(NODES, 2) for port in (DATA, *GOSSIP)
+    }
+    pings = {}
+    for a, b in permutations(NODES, 2):
+        blocked = (a, b, DATA) in lost or (b, a, DATA) in lost or not silent.isdisjoint((a, b))
+        small = "timed out" if blocked else "ok"
+        full = "timed out" if blocked or not large.isdisjoint((a, b)) else "ok"
+        sizes = ((100, small), (1350, small), (1450, full))
+        pings[a, b, "back"] = tuple(responses.PingResult(host=b, size=size, result=result) for size, result in sizes)
+    return Measurements(port_checks, pings)
+
+
+def cause_and_location(fault: NetworkFault) -> tuple[FaultCause, FaultLocation]:
+    return fault.cause, fault.where
+
+
+def test_no_faults_when_all_ports_are_open() -> None:
+    assert list(faults(view(), measured({}))) == []
+
+
+def test_one_way_block_names_the_firewall_rule() -> None:
+    (fault,) = faults(view(rules=(DROP,)), measured({("one", "two", DATA): "filtered"}))
+    assert cause_and_location(fault) == (FaultCause.VXLAN_BLOCKED, FaultLocation("", "one", "two"))
+    assert fault.fix == "iptables -t raw -D PREROUTING -s 10.0.0.1/32 -p udp -m udp --dport 4789 -j DROP"
+    assert fault.fix_on == "two"
+
+
+def test_node_blocked_from_all_others_is_one_finding() -> None:
+    lost = {(source, "two", DATA): "lost" for source in ("one", "three")}
+    assert [cause_and_location(one) for one in faults(view(), measured(lost))] == [
+        (FaultCause.VXLAN_BLOCKED, FaultLocation("two"))
+    ]
+
+
+def test_port_blocked_on_all_nodes_is_one_finding() -> None:
+    lost = {(*pair, DATA): "lost" for pair in permutations(NODES, 2)}
+    assert [cause_and_location(one) for one in faults(view(), measured(lost))] == [
+        (FaultCause.VXLAN_BLOCKED, FaultLocation())
+    ]
+
+
+def test_both_gossip_ports_are_one_finding() -> None:
+    lost = {("one", "two", port): "lost" for port in GOSSIP}
+    (fault,) = faults(view(), measured(lost))
+    assert cause_and_location(fault) == (FaultCause.GOSSIP_BLOCKED, FaultLocation("", "one", "two"))
+    assert fault.fix == ""  # blocked in transit, so there is nothing to fix on a node
+
+
+def test_a_firewall_that_stops_everything_is_one_finding() -> None:
+    lost = {("one", "two", port): "lost" for port in (DATA, *GOSSIP)}
+    assert [cause_and_location(one) for one in faults(view(), measured(lost))] == [
+        (FaultCause.FIREWALL, FaultLocation("", "one", "two"))
+    ]
+
+
+def test_working_overlay_overrides_blocked_data_port() -> None:
+    # GIVEN --data-path-addr: overlays use another interface
+    everything = measured({})
+    lost = {check: "lost" if check[2] == DATA else "ok" for check in everything.port_checks}
+    assert list(faults(view(), Measurements(lost, everything.pings))) == []
+
+
+@pytest.mark.parametrize(
+    ("mtus", "fix"),
+    [
+        ({"two": 1400}, "ip link set eth0 mtu 1500"),
+        ({}, "docker network create -d overlay --opt com.docker.network.driver.mtu=1350 back-1350"),
+    ],
+)
+def test_mtu_fault_names_the_smaller_interface(mtus: dict[str, int], fix: str) -> None:
+    (fault,) = faults(view(mtus), measured({}, large=frozenset({"two"})))
+    assert cause_and_location(fault) == (FaultCause.MTU, FaultLocation("two"))
+    assert fault.fix == fix
+    assert "packets of 1450 bytes are lost, 1350 bytes pass" in fault.evidence
+
+
+def test_dead_overlay_with_open_ports_is_one_finding() -> None:
+    assert [cause_and_location(one) for one in faults(view(), measured({}, silent=frozenset({"two"})))] == [
+        (FaultCause.VXLAN_BLOCKED, FaultLocation("two"))
+    ]

@@ -1,0 +1,236 @@
+"""The cause that a trace names, from evidence alone."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from backends.faults.fault import FaultCause
+from backends.faults.view import NetworkState
+from backends.inside import responses
+from backends.inside.probes import NodeAccess, PrivilegeMethod
+from backends.model import (
+    Attachment,
+    Container,
+    EngineInfo,
+    Key,
+    Kind,
+    Network,
+    Node,
+    Snapshot,
+    SwarmMembership,
+    Task,
+    TaskAttachment,
+)
+from backends.model.network import Ipam, IpamConfig
+from backends.trace.ends import end_of
+from backends.trace.evaluate import report
+from backends.trace.evidence import LOOPBACK, SMALL, Evidence
+from backends.trace.report import TraceReport, TraceVerdict
+
+NOW = 1_700_000_000.0
+ATTACHED = TaskAttachment(network_id="back", network_name="back", addresses=("10.0.1.5/24",))
+HTTPD = responses.Socket(protocol="tcp", local="0.0.0.0", port=80, state="listening", process="httpd")
+
+
+def network(id: str, driver: str, subnet: str, node: str = "") -> Network:
+    ipam = Ipam(configs=(IpamConfig(subnet=subnet),))
+    return Network(
+        id=id, name=id, driver=driver, scope="local" if node else "swarm", node_id=node, attachable=True, ipam=ipam
+    )
+
+
+def container(name: str, node: str, on: str, address: str = "", mode: str = "") -> Container:
+    attached = (Attachment(network=on, network_id=on, ipv4=f"{address}/24"),) if on else ()
+    return Container(id=name, name=name, node_id=node, state="running", networks=attached, network_mode=mode)
+
+
+NETWORKS = (
+    network("back", "overlay", "10.0.1.0/24"),
+    network("bridge", "bridge", "172.17.0.0/16", "one"),
+    network("none", "null", "", "one"),
+)
+CONTAINERS = (
+    container("web", "one", "back", "10.0.1.5"),
+    container("db", "two", "back", "10.0.1.6"),
+    container("old", "one", "bridge", "172.17.0.5"),
+    container("older", "one", "bridge", "172.17.0.6"),
+    container("side", "one", "", mode="container:old"),
+    container("alone", "one", "none", mode="none"),
+    container("metrics", "two", "", mode="host"),
+)
+
+
+def evidence_for(source: str, target: str, port: int = 80, result: str = "open") -> Evidence:
+    """Evidence of a healthy path whose connection attempt ends in ``result``."""
+    nodes = {
+        id: Node(id=id, hostname=id, state="ready", address=f"10.9.0.{at}") for at, id in enumerate(("one", "two"))
+    }
+    snapshot = Snapshot(
+        nodes=nodes, containers={item.id: item for item in CONTAINERS}, networks={item.id: item for item in NETWORKS}
+    )
+    view = NetworkState(
+        snapshot,
+        {id: NodeAccess(id, PrivilegeMethod.ROOT) for id in nodes},
+        {id: responses.NodeNetState() for id in nodes},
+        networks={(id, "back"): NETWORKS[0] for id in nodes},
+        containers={
+            item.id: responses.ContainerNetState(sockets=(HTTPD,), servers=("127.0.0.11",)) for item in CONTAINERS
+        },
+        at=NOW,
+    )
+    a, b = (end_of(snapshot, Key(Kind.NODE if name in nodes else Kind.CONTAINER, name)) for name in (source, target))
+    hosts = [*b.endpoints[0].addresses.values(), nodes[b.endpoints[0].node_id].address]
+    return Evidence(
+        view,
+        a,
+        b,
+        (port,),
+        lookups={(source, target): responses.LookupResult(name=target, result="ok", addresses=tuple(hosts[:1]))},
+        connected={(source, host, port): responses.ConnectResult(host=host, port=port, result=result) for host in hosts}
+        | {(source, host, 7946): responses.ConnectResult(host=host, port=7946, result="open") for host in hosts},
+        pinged={(source, host, SMALL): responses.PingResult(host=host, size=SMALL, result="ok") for host in hosts}
+        | {(source, host, 0): responses.PingResult(host=host, size=1450, result="ok") for host in hosts},
+    )
+
+
+def cause(trace: TraceReport) -> FaultCause | None:
+    return trace.fault.cause if trace.fault is not None else None
+
+
+@pytest.mark.parametrize(("source", "target"), [("web", "db"), ("one", "old"), ("side", "old"), ("web", "metrics")])
+def test_healthy_path_has_no_fault(source: str, target: str) -> None:
+    trace = report(evidence_for(source, target))
+    assert (trace.verdict, cause(trace)) == (TraceVerdict.REACHED, None)
+
+
+def test_unresponsive_node_is_the_root_cause() -> None:
+    # GIVEN a node that was cut off, which the swarm still takes for ready
+    evidence = evidence_for("web", "db", result="timed out")
+    view = replace(evidence.view, nodes={"one": responses.NodeNetState()}, networks={("one", "back"): NETWORKS[0]})
+    dead = responses.ConnectResult(host="10.9.0.1", port=7946, result="timed out")
+    failed_lookups = {("web", "db"): responses.LookupResult(name="db", result="no such name")}
+    connected = {**evidence.connected, ("one", "10.9.0.1", 7946): dead}
+    reached = report(replace(evidence, view=view, connected=connected))
+    assert cause(reached) is not FaultCause.NODE_DOWN  # its container answers a ping: only the port is closed
+    silent = {
+        key: responses.PingResult(host=item.host, size=item.size, result="timed out")
+        for key, item in evidence.pinged.items()
+    }
+    trace = report(replace(evidence, view=view, connected=connected, lookups=failed_lookups, pinged=silent))
+    assert cause(trace) is FaultCause.NODE_DOWN
+    assert [hop.name for hop in trace.first.hops if hop.result == "fail"] == ["node"]
+
+
+@pytest.mark.parametrize("wrong", ["one", "two"])
+def test_unreachable_advertise_address_is_found_on_either_end(wrong: str) -> None:
+    # GIVEN a node that advertises an address that belongs to another host on the other nodes' network
+    evidence = evidence_for("web", "db", result="timed out")
+    advertised, caller = "10.77.0.1", "two" if wrong == "one" else "one"
+    engine = EngineInfo(swarm=SwarmMembership(node_addr=advertised))
+    view = replace(evidence.view, snapshot=replace(evidence.view.snapshot, engines={wrong: engine}))
+    silent = {
+        key: responses.PingResult(host=item.host, size=item.size, result="timed out")
+        for key, item in evidence.pinged.items()
+    }
+    stranger = {(caller, advertised, SMALL): responses.PingResult(host=advertised, size=SMALL, result="ok")}
+    refused = {(caller, advertised, 7946): responses.ConnectResult(host=advertised, port=7946, result="refused")}
+    trace = report(
+        replace(evidence, view=view, pinged={**silent, **stranger}, connected={**evidence.connected, **refused})
+    )
+    assert (cause(trace), trace.fault.fix_on if trace.fault else "") == (FaultCause.NODE_ADDRESS, wrong)
+
+
+def test_default_bridge_has_no_dns() -> None:
+    failed_lookups = {("old", "older"): responses.LookupResult(name="older", result="no such name")}
+    trace = report(replace(evidence_for("old", "older"), lookups=failed_lookups))
+    assert cause(trace) is FaultCause.NAME_NOT_FOUND
+    assert "Docker's default bridge" in trace.message
+
+
+@pytest.mark.parametrize(
+    ("source", "target", "fix"),
+    [
+        ("web", "old", "docker network connect back old"),
+        ("alone", "web", "docker network disconnect none alone; docker network connect back alone"),
+        ("web", "alone", "docker network disconnect none alone; docker network connect back alone"),
+    ],
+)
+def test_fix_suggests_a_network_the_other_end_can_join(source: str, target: str, fix: str) -> None:
+    trace = report(evidence_for(source, target))
+    assert cause(trace) is FaultCause.NO_COMMON_NETWORK
+    assert trace.fault is not None
+    assert trace.fault.fix == fix
+
+
+@pytest.mark.parametrize(
+    ("local", "own", "expected"),
+    [
+        ("::", "refused", FaultCause.ADDRESS_FAMILY),
+        ("::", "open", FaultCause.NO_ANSWER),
+        ("172.18.0.3", "refused", FaultCause.LISTENS_ON_LOOPBACK),
+        ("127.0.0.1", "open", FaultCause.LISTENS_ON_LOOPBACK),
+    ],
+)
+def test_refused_port_is_explained_by_listen_address(local: str, own: str, expected: FaultCause) -> None:
+    evidence = evidence_for("web", "db", result="refused")
+    listener = responses.Socket(protocol="tcp", local=local, port=80, state="listening")
+    view = replace(
+        evidence.view, containers={**evidence.view.containers, "db": responses.ContainerNetState(sockets=(listener,))}
+    )
+    tried = {("db", LOOPBACK, 80): responses.ConnectResult(host=LOOPBACK, port=80, result=own)}
+    assert cause(report(replace(evidence, view=view, connected={**evidence.connected, **tried}))) is expected
+
+
+def test_a_udp_listener_on_the_same_port_is_named() -> None:
+    evidence = evidence_for("web", "db", 53, "refused")
+    listener = responses.Socket(protocol="udp", local="0.0.0.0", port=53, state="listening")
+    view = replace(
+        evidence.view, containers={**evidence.view.containers, "db": responses.ContainerNetState(sockets=(listener,))}
+    )
+    trace = report(replace(evidence, view=view))
+    assert cause(trace) is FaultCause.WRONG_PORT
+    assert "UDP 53" in trace.message
+
+
+def test_a_container_without_its_interface_is_cut_off() -> None:
+    # GIVEN the interface of db switched off, then one without the address
+    evidence = evidence_for("web", "db", result="timed out")
+    for up, address in ((False, "10.0.1.6/24"), (True, "10.9.9.9/24")):
+        interface = responses.NetInterface(name="eth0", up=up, addresses=(address,))
+        view = replace(
+            evidence.view,
+            containers={**evidence.view.containers, "db": responses.ContainerNetState(interfaces=(interface,))},
+        )
+        assert cause(report(replace(evidence, view=view))) is FaultCause.INTERFACE_DOWN
+
+
+def test_an_overlay_that_is_switched_off_on_a_node_is_named() -> None:
+    evidence = evidence_for("web", "db", result="timed out")
+    off = responses.NetInterface(name="vxlan0", kind="vxlan", up=False)
+    silent = {
+        key: responses.PingResult(host=item.host, size=item.size, result="timed out")
+        for key, item in evidence.pinged.items()
+    }
+    ran = Task(id="t", node_id="one", state="running", desired_state="running", since=NOW - 60, networks=(ATTACHED,))
+    snapshot = replace(evidence.view.snapshot, tasks={"t": ran})
+    view = replace(evidence.view, snapshot=snapshot, overlays={("one", "back"): responses.Overlay(interfaces=(off,))})
+    trace = report(replace(evidence, view=view, pinged=silent))
+    assert (cause(trace), trace.fault.fix_on if trace.fault else "") == (FaultCause.INTERFACE_DOWN, "one")
+
+
+@pytest.mark.parametrize(("lost", "expected"), [(0, None), (2, None), (30, FaultCause.PACKET_LOSS)])
+def test_packet_loss_threshold(lost: int, expected: FaultCause | None) -> None:
+    evidence = evidence_for("web", "db")
+    key = ("web", "10.0.1.6", SMALL)
+    ping = responses.PingResult(host="10.0.1.6", size=SMALL, result="ok", sent=100, lost=lost)
+    assert cause(report(replace(evidence, pinged={**evidence.pinged, key: ping}))) is expected
+
+
+def test_stale_entry_of_rejoined_node_is_ignored() -> None:
+    evidence = evidence_for("web", "db")
+    old = Node(id="old", hostname="two", state="down", address="10.9.0.1")
+    snapshot = replace(evidence.view.snapshot, nodes={"old": old, **evidence.view.snapshot.nodes})
+    trace = report(replace(evidence, view=replace(evidence.view, snapshot=snapshot)))
+    assert (trace.verdict, cause(trace)) == (TraceVerdict.REACHED, None)

@@ -1,0 +1,78 @@
+"""Base of the panes directly above the footer: command completions and prompts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import cast
+
+from textual.strip import Strip
+from textual.widget import Widget
+
+from tui.screens.protocol import ScreenUi
+from tui.text.span import Line
+from tui.widgets.paint import painter_of
+
+
+class FooterPopup(Widget):
+    """Base class of pop-up panes directly above the footer, such as command completions and inline prompts.
+
+    The main screen sends keys to the open pane, which never takes Textual's focus.
+    """
+
+    DEFAULT_CSS = """
+    FooterPopup { layer: over; display: none; position: absolute; }
+    """
+
+    def __init__(self, *, id: str) -> None:
+        super().__init__(id=id)
+        self._rows: Sequence[tuple[Line, str]] = ()
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the pane is visible and receives keyboard input."""
+        raise NotImplementedError
+
+    def rows(self, cells: int) -> Sequence[tuple[Line, str]]:
+        """Returns the pane's lines, ``cells`` wide, each with its background style."""
+        raise NotImplementedError
+
+    @property
+    def rows_taken(self) -> int:
+        """The pane's height in rows; 0 if it is closed."""
+        return len(self._rows) if self.is_open else 0
+
+    @cached_property
+    def _screen(self) -> ScreenUi:
+        """The main screen. Cached, because timers can still redraw while the widgets are being unmounted at exit."""
+        return cast(ScreenUi, self.screen)
+
+    def redraw(self) -> None:
+        """Redraws the pane and its key hints in the footer."""
+        if self.is_open:
+            self.display = True
+            self.fit()
+            self._screen.chrome.footer()
+
+    def hide(self) -> None:
+        """Hides the pane and restores the footer."""
+        self.display = False
+        self._screen.toast.fit()
+        self._screen.chrome.footer()
+
+    def fit(self) -> None:
+        """Lays out the pane for the screen size."""
+        if not self.is_open:
+            return
+        width, height = self._screen.size
+        shape = self._screen.shape
+        cells = width - shape.detail_width - 1 if shape.detail_width else width
+        self._rows = self.rows(cells)
+        self.styles.width, self.styles.height = cells, len(self._rows)
+        self.styles.offset = (0, max(0, height - 1 - len(self._rows)))
+        self._screen.toast.fit()
+        self.refresh(layout=True)
+
+    def render_line(self, y: int) -> Strip:
+        row, base = self._rows[y] if y < len(self._rows) else ((), "on_raised")
+        return painter_of(self).strip(row, self.size.width, base)
