@@ -1,6 +1,6 @@
-"""``python -m screenshots.make [NAME …]``: SVG and, where Pillow and DejaVu are installed, PNG of each screen.
+"""``python -m screenshots.make [NAME …]``: saves each screen as SVG and, if DejaVu is installed, as PNG.
 
-The demo cluster stands still at 14:32:07, so that the same program makes the same pictures.
+The demo cluster is frozen at 14:32:07, so the screenshots are reproducible.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from pathlib import Path
 os.environ["TZ"] = "UTC"
 time.tzset()
 
-from backends.engine.client import SdkEngine  # noqa: E402 - the zone comes first
+from backends.engine.client import SdkEngine  # noqa: E402 - the time zone must be set first
 from backends.fake import ThreadedFakeServer  # noqa: E402
 from backends.fake.demo_routes import DemoRoutes  # noqa: E402
 from backends.fake.joining import demo_host_connector  # noqa: E402
-from screenshots.cells import draw, fonts  # noqa: E402
+from screenshots.cells import fonts, save_png  # noqa: E402
 from tui.actions.keys.keymap import Keymap  # noqa: E402
 from tui.actions.line.history import CommandHistory  # noqa: E402
 from tui.actions.registry import ACTIONS  # noqa: E402
@@ -39,7 +39,7 @@ DARK = ColorMode()
 
 @dataclass(frozen=True, slots=True)
 class Shot:
-    """One picture: its view, its size, and what is pressed before it is taken."""
+    """A screenshot: its view, its size, and the keys pressed before it is taken."""
 
     name: str
     view: str
@@ -50,15 +50,15 @@ class Shot:
 
 
 SMALL = (80, 24)
-#: A new service with a port that another one has.
+#: A new service with a port that is already published.
 FILLED = (
     *("n", *"hshar/webapp:latest", "tab", *"webapp2", "tab", "3", "tab", *"myoverlaynetwork", "tab"),
     *(*"8001:80",),
 )
-#: Asks why webapp1 cannot reach what it names first: its database.
+#: Traces from webapp1 to the first suggested target, its database.
 TRACED = ("slash", *"webapp1", "enter", "T", "enter")
-#: Words that stand still while a page is still at work.
-BUSY = ("testing every hop", "asking ", "examining ")
+#: Texts that a page shows while it is loading.
+BUSY = ("testing every hop", "checking ", "querying ", "waiting for the engine", "contacting ")
 SHOTS: tuple[Shot, ...] = (
     Shot("overview-160x48", "overview"),
     Shot("overview-80x24", "overview", size=SMALL),
@@ -105,7 +105,7 @@ SHOTS: tuple[Shot, ...] = (
 
 
 class NoComposer:
-    """There is one session, and no other to go to."""
+    """Offers no other session to switch to."""
 
     def __init__(self) -> None:
         self.history = CommandHistory()
@@ -125,19 +125,19 @@ class NoComposer:
         return ColorMode()
 
 
-class Running(DemoTransport):
-    """The demo on a server that goes on to the next picture."""
+class SharedTransport(DemoTransport):
+    """Connects to a demo server that all screenshots share."""
 
     def __init__(self, server: ThreadedFakeServer) -> None:
         super().__init__("quiet")
         self._server = server
 
     async def close(self) -> None:
-        """Leaves the server to who started it."""
+        """Leaves the server running."""
 
 
-class Still:
-    """A clock that stands still for what is shown, and goes on for what is waited for."""
+class FrozenClock:
+    """A fixed wall clock. Timeouts use the monotonic clock and still expire."""
 
     def __init__(self, now: float) -> None:
         self.now = now
@@ -147,15 +147,14 @@ class Still:
 
 
 async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
-    """Takes one picture."""
-    made = lambda transport: SdkEngine(transport, clock=Still(now))  # noqa: E731
-    cluster = DemoCluster(Running(server), made, routes=DemoRoutes)
+    engine = lambda transport: SdkEngine(transport, clock=FrozenClock(now))  # noqa: E731
+    cluster = DemoCluster(SharedTransport(server), engine, routes=DemoRoutes)
     session = Session(
         cluster=cluster,
         context="demo",
         endpoint="the built-in demo",
         demo=True,
-        clock=Still(now),
+        clock=FrozenClock(now),
         host_connector=lambda: demo_host_connector(cluster),
     )
     look = Appearance(choice=shot.choice, ascii=shot.ascii)
@@ -167,12 +166,12 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
         await _settle(app, pilot)
         app.save_screenshot(f"{shot.name}.svg", path=str(HERE))
         if fonts() is not None:
-            draw(app.screen._compositor.render_strips(), HERE / f"{shot.name}.png")
+            save_png(app.screen._compositor.render_strips(), shot.size, HERE / f"{shot.name}.png")
     print(shot.name, flush=True)
 
 
 async def _settle(app: DnetApp, pilot: object) -> None:
-    """Waits until what is shown has stood still for half a second."""
+    """Waits until the screen has not changed for half a second."""
     last, since = "", time.monotonic()
     deadline = since + 15
     while time.monotonic() < deadline:
@@ -185,13 +184,13 @@ async def _settle(app: DnetApp, pilot: object) -> None:
 
 
 async def main(names: Sequence[str]) -> None:
-    """Takes all pictures, or those named."""
+    """Takes the named screenshots, or all."""
     unknown = set(names) - {shot.name for shot in SHOTS}
     if unknown:
-        sys.exit(f"no picture {', '.join(sorted(unknown))}; there are {', '.join(shot.name for shot in SHOTS)}")
+        sys.exit(f"no screenshot {', '.join(sorted(unknown))}; there are {', '.join(shot.name for shot in SHOTS)}")
     server = ThreadedFakeServer("quiet").start()
     try:
-        now = server.call(lambda one: one.world.now())
+        now = server.call(lambda fake: fake.world.now())
         for shot in SHOTS:
             if not names or shot.name in names:
                 await take(shot, server, now)
