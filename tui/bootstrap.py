@@ -22,8 +22,8 @@ from tui.frame.questions import QuestionQueue
 from tui.frame.session import ContextRow, Session
 from tui.no_engine import FailingTransport
 from tui.start.first_requests import FirstRequests, first_kinds
-from tui.start.opening import Startup
 from tui.start.settings import banner_of, choose_theme
+from tui.start.startup import Startup
 
 if TYPE_CHECKING:
     from backends.api import Cluster, Interest, Transport
@@ -199,7 +199,7 @@ def _first_interest(view: str) -> Interest:
     return Interest(kinds=frozenset(Kind(kind) for kind in first_kinds(view)))
 
 
-def run(options: StartOptions, opening: Startup) -> int:
+def run(options: StartOptions, startup: Startup) -> int:
     """Composes and runs the application; returns the exit code."""
     from tui.config import SLOW_FPS, keymap_of
 
@@ -208,12 +208,12 @@ def run(options: StartOptions, opening: Startup) -> int:
 
         if options.scene not in SCENARIOS:
             raise UsageError(f"unknown scene {options.scene}; scenes are {', '.join(SCENARIOS)}")
-    config, problems, skeleton = opening.config, opening.problems, opening.skeleton
+    config, problems, skeleton = startup.config, startup.problems, startup.skeleton
     composition = Composition(options, config)
-    session, demo_if_none = composition.initial_session(opening.requests)
+    session, demo_if_none = composition.initial_session(startup.requests)
     log_problem = logfile.start_logging(options)
-    if opening.error is not None:
-        _log.error("the first paint failed", exc_info=opening.error)
+    if startup.error is not None:
+        _log.error("the first paint failed", exc_info=startup.error)
 
     from tui.app import Appearance, DnetApp
     from tui.shutdown import install_exit_deadline
@@ -232,17 +232,17 @@ def run(options: StartOptions, opening: Startup) -> int:
     for problem in warnings:
         _log.warning("configuration: %s", problem)
     appearance = Appearance(
-        choice=opening.choice, ascii=opening.ascii, interval=1 / (SLOW_FPS if config.slow_link else config.fps)
+        choice=startup.choice, ascii=startup.ascii, interval=1 / (SLOW_FPS if config.slow_link else config.fps)
     )
     app = DnetApp(
         session,
         composition,
         keymap,
-        start=opening.start,
+        start=startup.start,
         appearance=appearance,
         demo_if_none=demo_if_none,
         problems=_startup_warnings(warnings),
-        takeover=Takeover(opening),
+        takeover=Takeover(startup),
     )
     deadline = install_exit_deadline(app, skeleton, options)
     app.run(mouse=config.mouse)

@@ -289,13 +289,13 @@ def _run(options: StartOptions) -> int:
         from tui.start.first_requests import send_first_requests
 
         responses = send_first_requests(options)
-        from tui.start.opening import Startup
+        from tui.start.startup import Startup
 
-        opening = Startup(options, skeleton, responses)
-        opening.load()
+        startup = Startup(options, skeleton, responses)
+        startup.load()
         from tui.bootstrap import run
 
-        return run(options, opening)
+        return run(options, startup)
     except KeyboardInterrupt:
         return 130
     except UsageError as problem:

@@ -21,10 +21,10 @@ _PROGRAM = """
 import os, sys, time
 time.time = lambda now=time.time(): now
 from backends.engine import prefetch
-from tui.start import opening
+from tui.start import startup
 from tui.cli import main
-prefetch.MAX_AGE = prefetch.FIRST_PAINT_TIMEOUT = opening._GRACE = 600.0
-folder, load, write = sys.argv[1], opening.Opening.load, opening.write
+prefetch.MAX_AGE = prefetch.FIRST_PAINT_TIMEOUT = startup._GRACE = 600.0
+folder, load, write = sys.argv[1], startup.Startup.load, startup.write
 def until(name):
     while not os.path.exists(f"{folder}/{name}"):
         time.sleep(0.005)
@@ -36,7 +36,7 @@ def noting_write(text):
         print(*sorted(sys.modules), file=file)
     write(text + "\\a")
     until("load")
-opening.Opening.load, opening.write = late_load, noting_write
+startup.Startup.load, startup.write = late_load, noting_write
 sys.exit(main(sys.argv[2:]))
 """
 #: The feed lists nothing until the file ``list`` is there; keys wait for it for so many polls.

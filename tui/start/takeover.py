@@ -13,7 +13,7 @@ from backends.api import Cluster
 from tui.config import SLOW_RATE
 from tui.frame.driver import FrameDriver
 from tui.screens.painting import is_busy, paint_all
-from tui.start.opening import Startup
+from tui.start.startup import Startup
 
 if TYPE_CHECKING:
     from tui.screens.main import MainScreen
@@ -31,9 +31,9 @@ class Takeover:
     rows.
     """
 
-    def __init__(self, opening: Startup) -> None:
-        self._opening = opening
-        self.snapshot, opening.snapshot = opening.snapshot, None  # not kept beyond the takeover
+    def __init__(self, startup: Startup) -> None:
+        self._startup = startup
+        self.snapshot, startup.snapshot = startup.snapshot, None  # not kept beyond the takeover
         self.keys: deque[Event] = deque()
         """Queued keys and pastes."""
 
@@ -50,25 +50,25 @@ class Takeover:
     def prepare(self, driver: FrameDriver) -> None:
         """Gives the terminal driver the screen contents and keyboard input from start-up. Call before it starts."""
         self._driver = driver
-        driver.memory, driver.keyboard = self._opening.memory, self._opening.keyboard
+        driver.memory, driver.keyboard = self._startup.memory, self._startup.keyboard
         driver.held = True
-        if self._opening.config.slow_link:
+        if self._startup.config.slow_link:
             driver.rate = SLOW_RATE
 
     async def run(self, screen: MainScreen) -> None:
         """Shows the app's screen once it is fully rendered, then replays the buffered keys one by one."""
-        opening, driver = self._opening, self._driver
+        startup, driver = self._startup, self._driver
         # Shells and editors get the terminal as it was found, not as the skeleton set it.
-        driver.attrs_before = opening.skeleton.attributes
+        driver.attrs_before = startup.skeleton.attributes
         await _until(lambda: not is_busy(screen.app.screen))
-        first_paint_valid = self.snapshot is not None and screen.size == opening.size
+        first_paint_valid = self.snapshot is not None and screen.size == startup.size
         if not first_paint_valid:
             driver.memory.forget()
         driver.reveal(first_paint_valid)
         paint_all(screen)
         if not self._caught_up(screen.cluster):
             await _until(lambda: self._caught_up(screen.cluster), _FEED_POLLS)
-        screen.typed_blind = opening.typed_blind or self.snapshot is None
+        screen.typed_blind = startup.typed_blind or self.snapshot is None
         for _ in range(len(self.keys)):
             screen.dnet.deliver(self.keys.popleft())
             await _until(lambda: not is_busy(screen.app.screen))
