@@ -40,6 +40,8 @@ class ChangedValue:
     """The change as a sentence: ``env LOG_LEVEL: debug → info.``"""
     manually_changed: bool = False
     """True if the value was changed after the stack's last deploy; deploying overwrites that change."""
+    removed: bool = False
+    """True if the setting is removed, rather than set to an empty value."""
 
 
 class DeployAction(StrEnum):

@@ -189,6 +189,16 @@ async def test_partial_deploy_reports_completed_steps(tmp_path: Path) -> None:
         }
 
 
+async def test_unchanged_deploy_does_not_warn_about_the_registry(tmp_path: Path) -> None:
+    async with _project(tmp_path) as project:
+        await project.done(await project.planned("", "services:\n  app: {image: nosuch/app:1}\n"))
+        update = await project.planned("", "services:\n  app: {image: nosuch/app:2}\n")
+        assert "could not be accessed on a registry" in update.plan.footnotes[0]
+        await project.done(update)
+        again = await project.planned()
+        assert (again.changes, again.plan.all_warnings) == (False, ())
+
+
 async def test_registry_credentials_are_sent_to_a_failing_service(tmp_path: Path) -> None:
     async with _project(tmp_path) as project:
         # GIVEN a service whose tasks fail, and one that lacks no task

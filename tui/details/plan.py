@@ -120,9 +120,12 @@ def _value_row(value: ChangedValue, indent: str, remark: Line, cells: int) -> _R
 
     Long values go on a separate line below the row, trimmed to the part that differs.
     """
-    setting, before, after = value.label, value.before or "none", value.after or "none"
+    setting, before = value.label, value.before or "none"
+    after = value.after or ("removed" if value.removed else "empty")
     member = value.before or value.after
     if not (value.before and value.after) and member and setting.endswith(f" {member}"):  # e.g. a constraint
+        if len(indent + setting) <= cells // 2:
+            return (f"{indent}{setting}", "added" if value.after else after, remark), ""
         setting = setting.removesuffix(f" {member}")
     text = image_change(before, after) if setting == "image" and value.before and value.after else f"{before} → {after}"
     if len(text) <= cells // 3:

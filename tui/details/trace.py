@@ -35,6 +35,10 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
             copy_hint = line("   ", (ctx.hint("c"), "strong bold"), (" copy", "muted"))
             sheet.fact("fix", (fault.fix, "accent"), on, copy_hint)
     sheet.fact("also", report.also)
+    # Skipped nodes usually explain an unknown verdict, so they are shown next to it.
+    unknown = report.verdict is TraceVerdict.UNKNOWN
+    if unknown:
+        _skipped(sheet, report)
     sheet.gap()
     sheet.rows += _drawing(report.first, cells)
     counts = [sum(hop.result is result for hop in report.first.hops) for result in HopResult]
@@ -49,6 +53,8 @@ def trace_lines(report: TraceReport, ctx: RenderContext, cells: int) -> Sequence
         sheet.rows += _hop(number, hop, names, cells)
     _other_paths(sheet, report)
     _tested(sheet, report)
+    if not unknown:
+        _skipped(sheet, report)
     return sheet.lines
 
 
@@ -110,13 +116,16 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
 
 
 def _tested(sheet: Sheet, report: TraceReport) -> None:
-    """Adds the nodes on which the trace ran its tests and by which method, and why other nodes were skipped."""
+    """Adds the nodes on which the trace ran its tests and by which method."""
     sheet.gap()
     names = sheet.ctx.snapshot.node_name
     probed = [
         f"{names(one.node_id) or 'this machine'} ({one.method})" for one in report.nodes if one.method is not None
     ]
     sheet.fact("tested", (f"on {listing(probed, 8)}" if probed else "", "muted"))
+
+
+def _skipped(sheet: Sheet, report: TraceReport) -> None:
     for node in report.nodes:
         if node.method is None:
-            sheet.fact("skipped", (f"{names(node.node_id)}: {node.why}", "warn"))
+            sheet.fact("skipped", (f"{sheet.ctx.snapshot.node_name(node.node_id)}: {node.why}", "warn"))

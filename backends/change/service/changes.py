@@ -258,7 +258,7 @@ def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedV
     else:
         short_old, short_new = truncate_at_difference(old, new, _LONG_VALUE)
         message = f"{label}: {short_old or 'empty'} → {short_new or 'empty'}."
-    return ChangedValue(label, old, new, change.effect, message)
+    return ChangedValue(label, old, new, change.effect, message, removed=change.after is None)
 
 
 def _format_pair(change: FieldChange) -> tuple[str, str]:

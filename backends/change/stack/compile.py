@@ -141,6 +141,15 @@ async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironme
                 "it must be recreated: give it a new name, or remove the stack and deploy again."
             )
     await _record_writes(request, responder, recorder, env, files)
+    if all(step.reads for step in recorder.steps):
+        recorder.warnings = [text for text in recorder.warnings if not is_digest_warning(text)]
+
+
+def is_digest_warning(text: str) -> bool:
+    """Recognizes the docker CLI's warning that it could not pin an image to a digest, which only matters if a service
+    is created or updated.
+    """
+    return "could not be accessed on a registry" in text
 
 
 async def _record_writes(

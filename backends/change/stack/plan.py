@@ -16,6 +16,7 @@ from backends.change.service.old_engines import ignored_settings
 from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceRemove, ServiceRollback
 from backends.change.spec import as_object
+from backends.change.stack.compile import is_digest_warning
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Service, Snapshot
@@ -50,12 +51,8 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
     facts = [("creates", listing(created, 8))] if created else []
     facts += [("labels", listing(updated, 8))] if updated else []
     counts = {fate: [outcome for outcome in outcomes if outcome.action is fate] for fate in DeployAction}
-    # The docker CLI prints this for each service, and the text is all that is available.
-    notes = tuple(dict.fromkeys(text for text in compiled.warnings if "could not be accessed on a registry" in text))
     if not compiled.writes:
-        return PlanSummary(
-            title, (f"{request.name} {deployed(request, compiled)}.",), services=outcomes, footnotes=notes
-        )
+        return PlanSummary(title, (f"{request.name} {deployed(request, compiled)}.",), services=outcomes)
     totals = ", ".join(f"{len(group)} {fate}" for fate, group in counts.items() if group)
     stops = sum(outcome.stops for outcome in outcomes)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
@@ -71,7 +68,7 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         cautions=tuple(cautions),
         facts=tuple(facts),
         services=outcomes,
-        footnotes=notes,
+        footnotes=tuple(dict.fromkeys(filter(is_digest_warning, compiled.warnings))),
     )
 
 

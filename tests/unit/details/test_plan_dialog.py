@@ -161,6 +161,24 @@ def test_plan_shows_changes_and_their_effects() -> None:
         assert part in text
 
 
+@pytest.mark.parametrize(
+    ("flags", "expected"),
+    [
+        ("--constraint-rm node.labels.zone==east", "constraint node.labels.zone==east removed"),
+        ("--constraint-add node.labels.zone==west", "constraint node.labels.zone==west added"),
+        ("--env-rm A", "env A 1 → removed"),
+        ("--env-add A=", "env A 1 → empty"),
+    ],
+)
+def test_added_and_removed_values_take_one_row(flags, expected):
+    template = {
+        "ContainerSpec": {"Image": "a", "Env": ["A=1"]},
+        "Placement": {"Constraints": ["node.labels.zone==east"]},
+    }
+    plan = planned(f"service update {flags} web", service={"Name": "web", "TaskTemplate": template})
+    assert any(" ".join(plain(row).split()).startswith(expected) for row in plan_rows(plan, 72))
+
+
 def test_plan_shows_errors_and_notes() -> None:
     # THEN a dry run of what would be refused says so
     plan = planned("service create --name web --mount source=data,target=/d -p 8080:80 nginx")
