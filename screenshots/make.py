@@ -58,7 +58,7 @@ FILLED = (
 #: Traces from webapp1 to the first suggested target, its database.
 TRACED = ("slash", *"webapp1", "enter", "T", "enter")
 #: Texts that a page shows while it is loading.
-BUSY = ("testing every hop", "checking ", "querying ", "waiting for the engine", "contacting ")
+BUSY = ("testing every hop", "checking ", "querying ", "waiting for the engine", "contacting ", "loading ")
 SHOTS: tuple[Shot, ...] = (
     Shot("overview-160x48", "overview"),
     Shot("overview-80x24", "overview", size=SMALL),
@@ -171,7 +171,7 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
 
 
 async def _settle(app: DnetApp, pilot: object) -> None:
-    """Waits until the screen has not changed for half a second."""
+    """Waits until the screen has loaded and has not changed for half a second."""
     last, since = "", time.monotonic()
     deadline = since + 15
     while time.monotonic() < deadline:
@@ -179,8 +179,9 @@ async def _settle(app: DnetApp, pilot: object) -> None:
         seen = "\n".join(str(strip.text) for strip in app.screen._compositor.render_strips())
         if seen != last:
             last, since = seen, time.monotonic()
-        elif time.monotonic() - since > 0.6 and not any(word in seen for word in BUSY):
+        elif time.monotonic() - since > 0.6 and not any(word in seen.lower() for word in BUSY):
             return
+    sys.exit(f"the screen is still loading or changing after 15 s:\n{last}")
 
 
 async def main(names: Sequence[str]) -> None:
