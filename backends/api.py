@@ -201,7 +201,7 @@ class Engine(Protocol):
         """The transport's connection, if its capacity is limited."""
 
     @property
-    def budget(self) -> Budget:
+    def budget(self) -> RequestStats:
         """Cumulative request and byte counts."""
 
     def report_slow(self, since: float) -> None:
@@ -325,7 +325,7 @@ class EventLog(Protocol):
         """Returns the buffered events that were added after the event count reached ``total``."""
 
 
-class Budget(Struct, frozen=True):
+class RequestStats(Struct, frozen=True):
     """Request statistics of an engine since startup; printed by the benchmark and shown by ``:debug``."""
 
     requests: int = 0
@@ -431,7 +431,7 @@ class Cluster(Protocol):
         """
 
     @property
-    def budget(self) -> Budget:
+    def budget(self) -> RequestStats:
         """Request statistics, summed over all engines."""
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:

@@ -14,7 +14,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from backends.api import (
-    Budget,
     Cluster,
     Engine,
     EventLog,
@@ -25,6 +24,7 @@ from backends.api import (
     LogBatch,
     LogOptions,
     Nodes,
+    RequestStats,
 )
 from backends.errors import Disconnected, NotFound, TimedOut, Unreachable
 from backends.model import Changes, Key, Kind, LinkState, NetworkCheckFault, Snapshot
@@ -152,7 +152,7 @@ class EngineCluster:
         return address
 
     @property
-    def budget(self) -> Budget:
+    def budget(self) -> RequestStats:
         """Request statistics, summed over all engines."""
         parts = [feed.budget for feed in self._feeds()]
         by_path: dict[str, int] = {}
@@ -161,7 +161,7 @@ class EngineCluster:
                 by_path[path] = by_path.get(path, 0) + count
         arriving = sum(p.transfer_seconds for p in parts)
         chunks = sum(p.parts for p in parts)
-        return Budget(sum(p.requests for p in parts), sum(p.bytes for p in parts), by_path, arriving, chunks)
+        return RequestStats(sum(p.requests for p in parts), sum(p.bytes for p in parts), by_path, arriving, chunks)
 
     def subscribe(self, listener: Callable[[Changes], None]) -> Callable[[], None]:
         return self._store.subscribe(listener)

@@ -104,7 +104,7 @@ SHOTS: tuple[Shot, ...] = (
 )
 
 
-class NoComposer:
+class NullSessionFactory:
     """Offers no other session to switch to."""
 
     def __init__(self) -> None:
@@ -158,7 +158,7 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
         host_connector=lambda: demo_host_connector(cluster),
     )
     look = Appearance(choice=shot.choice, ascii=shot.ascii)
-    app = DnetApp(session, NoComposer(), Keymap(ACTIONS), start=Location(shot.view), appearance=look)
+    app = DnetApp(session, NullSessionFactory(), Keymap(ACTIONS), start=Location(shot.view), appearance=look)
     async with app.run_test(size=shot.size) as pilot:
         await _settle(app, pilot)
         for key in shot.keys:

@@ -70,7 +70,7 @@ class DnetApp(App[object], inherit_bindings=False):
     def __init__(
         self,
         session: Session,
-        composer: SessionFactory,
+        session_factory: SessionFactory,
         keymap: Keymap,
         *,
         start: Location,
@@ -87,7 +87,7 @@ class DnetApp(App[object], inherit_bindings=False):
         self.appearance = appearance or Appearance()
         super().__init__(driver_class=FrameDriver, ansi_color=self.appearance.choice.ansi)
         self.session = session
-        self.composer = composer
+        self.session_factory = session_factory
         install(self, self.appearance.choice)
         self.painter = Painter(palette(self.appearance.choice), ascii=self.appearance.ascii)
         self.animation_level = "none"
@@ -285,12 +285,12 @@ class DnetApp(App[object], inherit_bindings=False):
         if self.session.demo:
             self.main.hint("already in the demo")
             return
-        self.use(self.composer.demo(reason))
+        self.use(self.session_factory.demo(reason))
 
     def use_context(self, name: str) -> None:
         """Switches to a docker context; if it is invalid, shows the error and keeps the current session."""
         try:
-            session = self.composer.context(name)
+            session = self.session_factory.context(name)
         except BackendError as error:
             self.main.report_error(f"Context {name}", error)
             return
@@ -298,7 +298,7 @@ class DnetApp(App[object], inherit_bindings=False):
         self.main.show_message(f"context {name}")
 
     def use_theme(self, name: str) -> None:
-        choice = self.composer.theme(name)
+        choice = self.session_factory.theme(name)
         self.appearance = replace(self.appearance, choice=choice)
         self.ansi_color = choice.ansi
         self.painter = Painter(palette(choice), ascii=self.appearance.ascii)

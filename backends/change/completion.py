@@ -142,7 +142,7 @@ def _argument(verb: AnyVerb, parsed: Parsed, typed: str, context: CompletionCont
         used = {argument.partition("=")[0] for argument in arguments} if verb.max_args is None else set()
         available = path_candidates(typed, context) if source is Source.FILE else candidates(source, context)
         snapshot = context.snapshot
-        options = (c for c in available if c.text not in used and verb.suits(c.text, arguments, snapshot))
+        options = (c for c in available if c.text not in used and verb.accepts_candidate(c.text, arguments, snapshot))
     if "=" in verb.arguments:
         options = (Candidate(f"{c.text}=", _replicas(c.text, context) or c.detail, more=True) for c in options)
     return replace(_completion(typed, options, source), source=source, typed=typed)

@@ -18,7 +18,7 @@ from backends.change.line import redacted_line, render
 from backends.change.network.subnets import SubnetRoute
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
-from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
+from backends.change.predict.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.predict.volume_options import with_kept_volumes
 from backends.change.predict.writes import predicted
@@ -110,7 +110,7 @@ class Plan(PlanSummary):
         return self.compiled.effects if self.compiled is not None else ()
 
     @property
-    def danger(self) -> Danger:
+    def danger(self) -> RiskLevel:
         """The risk level, derived only from the predicted effects."""
         return danger_of(self.effects)
 
@@ -120,9 +120,9 @@ class Plan(PlanSummary):
         if self.refusal is not None or self.errors:
             return ConfirmationLevel.REFUSE
         return {
-            Danger.NONE: ConfirmationLevel.DO,
-            Danger.STOPS: ConfirmationLevel.ASK,
-            Danger.LOSES: ConfirmationLevel.CONFIRM,
+            RiskLevel.NONE: ConfirmationLevel.DO,
+            RiskLevel.STOPS: ConfirmationLevel.ASK,
+            RiskLevel.LOSES: ConfirmationLevel.CONFIRM,
         }[self.danger]
 
     @property

@@ -44,7 +44,7 @@ class Request:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OneNamed(Request):
+class SingleTargetRequest(Request):
     """Base class for docker commands whose only argument is one object name."""
 
     argument_fields: ClassVar[tuple[str, ...]] = ("name",)
@@ -53,7 +53,7 @@ class OneNamed(Request):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ManyNamed(Request):
+class MultiTargetRequest(Request):
     """Base class for docker commands whose arguments are one or more object names."""
 
     names: tuple[str, ...]

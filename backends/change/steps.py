@@ -14,7 +14,7 @@ from backends.api import Json
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.predict.effects import PredictedEffect
-from backends.change.request import ManyNamed, Request
+from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, as_object, nested
 from backends.errors import ApiError, BadResponse
 from backends.redaction import redacted_body
@@ -352,10 +352,10 @@ def filters(**values: Mapping[str, Any] | list[str]) -> str:
     return json.dumps(by_name, separators=(",", ":"), ensure_ascii=False)
 
 
-def removes(collection: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
+def removes(collection: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
     """Returns the ``compile`` function for an ``rm`` subcommand, which records one ``DELETE`` request per name."""
 
-    async def compile(request: ManyNamed, recorder: Recorder, env: CommandEnvironment) -> None:
+    async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
         tail = "?force=1" if request.options.flag("force") else ""
         for name in request.names:
             recorder.write("DELETE", f"/{collection}/{name_segment(collection.removesuffix('s'), name)}{tail}")

@@ -67,7 +67,7 @@ class Verb(Generic[R]):
     """The ``Source`` of each argument, for completion and for binding names to IDs. The last entry applies to all
     further arguments.
     """
-    suits: Callable[[str, tuple[str, ...], Snapshot], bool] = lambda *_: True
+    accepts_candidate: Callable[[str, tuple[str, ...], Snapshot], bool] = lambda *_: True
     """Filters completion candidates, given the preceding arguments. For example, ``node promote`` only offers workers.
     """
     check: Callable[[R, Snapshot, CheckContext], Iterable[Diagnostic]] = lambda *_: ()
@@ -120,7 +120,7 @@ class Verb(Generic[R]):
     If false, and the change targets an engine other than the connected one, the networks and containers of all nodes
     are queried.
     """
-    milder: Callable[[R], tuple[str, Request] | None] = lambda _: None
+    safer_alternative: Callable[[R], tuple[str, Request] | None] = lambda _: None
     """Returns the name and request of a less disruptive alternative, such as ``pause`` instead of a drain."""
     interspersed: bool = True
     """True if flags may follow arguments."""

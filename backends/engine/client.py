@@ -20,7 +20,6 @@ from urllib.parse import urlencode
 import msgspec
 
 from backends.api import (
-    Budget,
     ExecRequest,
     Filters,
     Json,
@@ -28,6 +27,7 @@ from backends.api import (
     LogLine,
     LogOptions,
     PathStat,
+    RequestStats,
     SharedConnection,
     Transport,
 )
@@ -131,7 +131,7 @@ class SdkEngine:
         return self._transport.shared
 
     @property
-    def budget(self) -> Budget:
+    def budget(self) -> RequestStats:
         return self._counter.budget
 
     def report_slow(self, since: float) -> None:

@@ -6,7 +6,7 @@ import threading
 import time
 from types import MappingProxyType
 
-from backends.api import Budget
+from backends.api import RequestStats
 from backends.engine.paths import path_template
 
 #: Rate in bytes per second below which time does not count as transfer time: the engine itself is stalling.
@@ -66,8 +66,8 @@ class Counter:
         return self._arriving
 
     @property
-    def budget(self) -> Budget:
+    def budget(self) -> RequestStats:
         with self._lock:
-            return Budget(
+            return RequestStats(
                 self._requests, self._bytes, MappingProxyType(dict(self._by_path)), self._arriving, self._parts
             )

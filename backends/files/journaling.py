@@ -10,7 +10,7 @@ from uuid import uuid4
 
 from backends import quoting
 from backends.change.run.changer import Changer
-from backends.change.run.journal import Ending, JournalEntry, cluster_ids
+from backends.change.run.journal import ChangeStatus, JournalEntry, cluster_ids
 from backends.errors import BackendError
 from backends.files.copying import absolute
 from backends.files.writing import Declined
@@ -42,7 +42,7 @@ async def journaled(changer: Changer, container: Container, line: str, work: Cor
     swarm, engine = cluster_ids(changer.cluster.snapshot)
     started = changer.now()
     entry = JournalEntry(
-        *(started, changer.context, line, Ending.SENT.value),
+        *(started, changer.context, line, ChangeStatus.SENT.value),
         id=uuid4().hex[:12],
         what=f"container {container.name or container.id[:12]}",
         lost="The previous contents are not kept.",
@@ -57,16 +57,16 @@ async def journaled(changer: Changer, container: Container, line: str, work: Cor
     except BaseException:
         work.close()
         raise
-    ending, detail = Ending.UNKNOWN, ""
+    ending, detail = ChangeStatus.UNKNOWN, ""
     try:
         result = await work
-        ending = Ending.DONE
+        ending = ChangeStatus.DONE
         return result
     except (asyncio.CancelledError, Declined) as error:
-        ending, detail = Ending.CANCELLED, str(error)
+        ending, detail = ChangeStatus.CANCELLED, str(error)
         raise
     except BackendError as error:
-        ending, detail = Ending.REFUSED, str(error)
+        ending, detail = ChangeStatus.REFUSED, str(error)
         raise
     finally:
         with contextlib.suppress(OSError):  # a full disk must not hide what became of the file

@@ -4,6 +4,6 @@
 ``health``, ``placement`` and ``findings`` derive information from a snapshot; they are also pure, and cache their
 results until something relevant changes. ``store`` owns the latest snapshot and the events.
 
-A ``feed`` keeps one engine's data up to date: ``listening`` reads its events, ``agenda`` decides what to query and
+A ``feed`` keeps one engine's data up to date: ``listening`` reads its events, ``schedule`` decides what to query and
 when, ``fetcher`` runs the queries, and ``engine_status`` tracks the engine's own status.
 """

@@ -11,7 +11,7 @@ from backends.model import LinkState, Snapshot
 from backends.network_survey import skip_reason
 from backends.state.grouping import Memo
 from backends.traffic.flow import NO_RESPONSE_YET, ListeningPort, Traffic
-from backends.traffic.names import OutsideNames
+from backends.traffic.names import ReverseDnsCache
 from backends.traffic.owners import Owners
 from backends.traffic.pairing import ContainerSockets, Lifetime, SocketPair, pair
 from backends.watcher.reports import Hello, SocketChanges, TrafficReport
@@ -32,7 +32,7 @@ _TIME_WAIT = 6
 class ConnectionTable:
     """Connections seen in the last few minutes. If ``names`` is given, external addresses are shown as host names."""
 
-    def __init__(self, names: OutsideNames | None = None) -> None:
+    def __init__(self, names: ReverseDnsCache | None = None) -> None:
         self.names = names
         self._tables: dict[tuple[str, str], ContainerSockets] = {}
         self._orders: dict[str, str] = {}

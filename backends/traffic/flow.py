@@ -22,7 +22,7 @@ class Via(StrEnum):
     """A node-local network."""
 
 
-class Party(Value, frozen=True, kw_only=True):
+class FlowEndpoint(Value, frozen=True, kw_only=True):
     """Client or server of a connection: a swarm object or an external address."""
 
     key: Key | None = None
@@ -36,8 +36,8 @@ class Party(Value, frozen=True, kw_only=True):
 class Flow(Value, frozen=True, kw_only=True):
     """All connections from one client (``caller``) to one port of a server (``called``), with their counts."""
 
-    caller: Party
-    called: Party
+    caller: FlowEndpoint
+    called: FlowEndpoint
     port: int
     """Port that the server listens on."""
     protocol: str = "tcp"

@@ -19,7 +19,7 @@ def resolve(address: str) -> str:
         return address
 
 
-class OutsideNames:
+class ReverseDnsCache:
     """Cache of reverse DNS names for external IP addresses.
 
     Each address is looked up once on a background thread, which calls ``on_resolved`` after each lookup.

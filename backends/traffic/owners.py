@@ -12,7 +12,7 @@ from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snap
 from backends.state.grouping import Grouping, Memo
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
-from backends.traffic.flow import Party, Via, is_loopback
+from backends.traffic.flow import FlowEndpoint, Via, is_loopback
 from backends.watcher.reports import ID_LENGTH
 
 #: Per-node network for the tasks' outbound traffic and their host-mode ports.
@@ -35,7 +35,7 @@ class Member:
     node_id: str
     group: str
     """ID of the container's service or, if there is no service, of the container or node itself."""
-    party: Party
+    party: FlowEndpoint
     key: Key
     """Key of the container or node. If a container is known only through its task, the task's key."""
 
@@ -58,7 +58,7 @@ class Owner(NamedTuple):
 class FlowTarget(NamedTuple):
     """Destination of a connection."""
 
-    party: Party
+    party: FlowEndpoint
     group: str
     """ID of the destination's service, or else of its container or node; empty for an external host."""
     port: int
@@ -99,18 +99,20 @@ class Owners:
         """Returns the container with short ID ``id``, or the node itself if ``id`` is empty; ``None`` if unknown."""
         if (node_id, id) not in self._members:
             key = Key(Kind.NODE, node_id)
-            node = Member("", node_id, node_id, Party(key=key, name=self._snapshot.node_name(node_id)), key)
+            node = Member("", node_id, node_id, FlowEndpoint(key=key, name=self._snapshot.node_name(node_id)), key)
             self._members[node_id, id] = self._container(node_id, id) if id else node
         return self._members[node_id, id]
 
-    def outside(self, address: str) -> Party:
-        """Returns the ``Party`` (client or server) for an IP address outside the swarm, with its host name."""
-        return Party(name=self._name_of(address), address=address)
+    def outside(self, address: str) -> FlowEndpoint:
+        """Returns the ``FlowEndpoint`` for an IP address outside the swarm, with its host name."""
+        return FlowEndpoint(name=self._name_of(address), address=address)
 
-    def service(self, service_id: str, name: str = "") -> Party:
-        """Returns the ``Party`` (client or server) for a service; ``name`` is the fallback for an unknown service."""
+    def service(self, service_id: str, name: str = "") -> FlowEndpoint:
+        """Returns the ``FlowEndpoint`` for a service; ``name`` is the fallback for an unknown service."""
         service = self._snapshot.services.get(service_id)
-        return Party(key=Key(Kind.SERVICE, service_id), name=service.name if service else name or service_id[:12])
+        return FlowEndpoint(
+            key=Key(Kind.SERVICE, service_id), name=service.name if service else name or service_id[:12]
+        )
 
     def _container(self, node_id: str, id: str) -> Member | None:
         container = next(iter(_CONTAINERS.of(self._snapshot.containers, id)), None)
@@ -124,13 +126,13 @@ class Owners:
         else:
             return None
         if task and service_id and self._tasks:
-            party = Party(key=task.key, name=self._relations.task_name(task))
+            party = FlowEndpoint(key=task.key, name=self._relations.task_name(task))
         elif container and service_id and self._tasks:
-            party = Party(key=key, name=self._relations.short_name(name, container.task_id))
+            party = FlowEndpoint(key=key, name=self._relations.short_name(name, container.task_id))
         elif service_id:
             party = self.service(service_id, container.service_name if container else "")
         else:
-            party = Party(key=key, name=name)
+            party = FlowEndpoint(key=key, name=name)
         return Member(id, node_id, service_id or id, party, key)
 
     def owner(self, node_id: str, address: str) -> Owner:
@@ -170,8 +172,8 @@ class Owners:
         id = holder.container_id if isinstance(holder, Task) else holder.id
         return self.member(holder.node_id, id[:ID_LENGTH]) if id else None
 
-    def called(self, service_id: str, node_id: str = "") -> Party:
-        """Returns the server to show for a connection to a service: its only task's ``Party``, else the service's.
+    def called(self, service_id: str, node_id: str = "") -> FlowEndpoint:
+        """Returns the server to show for a connection to a service: its only task, or else the service itself.
 
         With ``node_id``, only tasks on that node count.
         """

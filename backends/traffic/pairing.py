@@ -14,11 +14,11 @@ from itertools import chain
 from typing import NamedTuple
 
 from backends.model import Kind
-from backends.traffic.flow import Flow, Party, Via, is_loopback
+from backends.traffic.flow import Flow, FlowEndpoint, Via, is_loopback
 from backends.traffic.owners import GATEWAY, UNDERLAY_DRIVERS, FlowTarget, Member, Owners
 
 #: Clients whose addresses the routing mesh hides.
-OUTSIDE = Party(name="outside")
+OUTSIDE = FlowEndpoint(name="outside")
 
 
 class SocketPair(NamedTuple):
@@ -97,9 +97,9 @@ class Pairing:
 class _FlowKey(NamedTuple):
     """The fields by which connections are grouped into a flow."""
 
-    caller: Party
+    caller: FlowEndpoint
     """The client. Like the server, ``called``, it has an empty name if it cannot be identified."""
-    called: Party
+    called: FlowEndpoint
     port: int
     protocol: str
     via: Via
@@ -215,7 +215,7 @@ class _PairingBuilder:
         if not member.id:
             return None
         if owner.is_opaque and network:
-            return FlowTarget(Party(), "", port, Via.TASK, network.name)
+            return FlowTarget(FlowEndpoint(), "", port, Via.TASK, network.name)
         if called:
             return FlowTarget(called.party, called.group, port, Via.HOST, "")
         return FlowTarget(self._owners.outside(end.remote), "", port, Via.BRIDGE, self._network(member, end.local))
@@ -295,7 +295,7 @@ class _PairingBuilder:
             return None
         via = Via.HOST
         if owner.is_opaque and network:
-            via, party = (Via.MESH, OUTSIDE) if network.ingress else (Via.VIP, Party())
+            via, party = (Via.MESH, OUTSIDE) if network.ingress else (Via.VIP, FlowEndpoint())
         elif caller and caller.id and member.id:
             via = Via.TASK if network and network.is_swarm else Via.BRIDGE
             routes = [
@@ -312,7 +312,7 @@ class _PairingBuilder:
         name = self._network(member, end.local) if member.id else ""
         return _FlowKey(party, member.party, end.local_port, end.protocol, via, name)
 
-    def _real_client(self, arrival: _ServerSocket, key: _FlowKey) -> Party | None:
+    def _real_client(self, arrival: _ServerSocket, key: _FlowKey) -> FlowEndpoint | None:
         """Returns the container that connected through a load balancer, the routing mesh or a node, if unambiguous."""
         remote = arrival.end.remote
         if key.caller.address or _is_container(key.caller) or is_loopback(remote):
@@ -336,5 +336,5 @@ class _PairingBuilder:
         return table is None or table.opened > table.calls
 
 
-def _is_container(party: Party) -> bool:
+def _is_container(party: FlowEndpoint) -> bool:
     return party.key is not None and party.key.kind is not Kind.NODE

@@ -21,7 +21,7 @@ from backends.model.load import Load, NodeLoad
 from backends.state.load import monitored_nodes
 from backends.state.relations import relations
 from backends.traffic.connections import ConnectionTable
-from backends.traffic.names import OutsideNames
+from backends.traffic.names import ReverseDnsCache
 from backends.watcher.history import LoadHistory
 from backends.watcher.meter import Meter
 from backends.watcher.program import source
@@ -80,7 +80,7 @@ class Watchers:
     ) -> None:
         self._cluster, self._store, self._start = cluster, store, start
         self._loop = asyncio.get_running_loop()
-        self.history, self.traffic = LoadHistory(), ConnectionTable(OutsideNames(name_of, self._on_name_resolved))
+        self.history, self.traffic = LoadHistory(), ConnectionTable(ReverseDnsCache(name_of, self._on_name_resolved))
         self._request = WatchRequest()
         self._on_screen = Interest()
         self._request_changed = asyncio.Event()

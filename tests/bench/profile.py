@@ -26,7 +26,7 @@ PARTS = {
     "events: order, deduplicate": "backends.state.feed.listening:EventListener.flush",
     "events: fold, describe": "backends.state.fold.fold:fold_events",
     "events: history": "backends.state.store:Store.apply",
-    "listings: plan": "backends.state.feed.agenda:Agenda.next",
+    "listings: plan": "backends.state.feed.schedule:QuerySchedule.next",
     "listings: fold": "backends.state.fold.fold:fold_listing",
     "indices": "backends.state.grouping:Grouping._advance",
     "health of services": "backends.state.evaluation:_ServiceHealthCache.of",

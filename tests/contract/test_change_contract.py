@@ -15,7 +15,7 @@ from backends.api import Interest
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.plan import Plan, plan
-from backends.change.predict.effects import Danger
+from backends.change.predict.effects import RiskLevel
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
@@ -141,7 +141,7 @@ async def test_label_update_restarts_no_tasks(bench: Bench) -> None:
 
     before = running()
     # WHEN a label is added
-    assert (await bench.plan("docker service update --label-add a=b webapp1")).danger is Danger.NONE
+    assert (await bench.plan("docker service update --label-add a=b webapp1")).danger is RiskLevel.NONE
     convergence = await bench.to_end("docker service update --label-add a=b webapp1")
     # THEN the same tasks run
     assert convergence.progress is ConvergenceState.CONVERGED

@@ -22,7 +22,7 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.changer import Changer, Prepared
-from backends.change.run.journal import Ending, Journal
+from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
@@ -156,7 +156,7 @@ async def test_change_is_followed_to_convergence_and_journaled(harness: ChangerH
     # WHEN a service is scaled
     end, progress = await harness.do("docker service scale webapp1=5")
     # THEN it has converged, and the last progress message shows all tasks running
-    assert (end.ending, end.outcome.state) == (Ending.DONE, OutcomeState.DONE)
+    assert (end.ending, end.outcome.state) == (ChangeStatus.DONE, OutcomeState.DONE)
     assert end.message.startswith("webapp1 scaled from 3 to 5 in ")
     assert progress[-1].startswith("5 of 5 running")
     # and the journal records it when sent, accepted and done
@@ -178,7 +178,7 @@ async def test_outcome_is_unknown_until_quorum_returns(harness: ChangerHarness) 
     # WHEN the engine responds that there is no leader
     outcome = await harness.changer.submit(prepared)
     # THEN that is no refusal, neither here nor in the journal
-    assert (outcome.state, harness.changer.journal.tail()[-1].outcome) == (OutcomeState.UNKNOWN, Ending.UNKNOWN)
+    assert (outcome.state, harness.changer.journal.tail()[-1].outcome) == (OutcomeState.UNKNOWN, ChangeStatus.UNKNOWN)
     assert "lost their leader" in outcome.message
     # and when quorum returns and commits it, the recheck finds it done without resending
     harness.server.world.quorum = True
@@ -187,7 +187,7 @@ async def test_outcome_is_unknown_until_quorum_returns(harness: ChangerHarness) 
     )
     assert end is not None
     assert end.ok
-    assert harness.changer.journal.tail()[-1].outcome == Ending.DONE
+    assert harness.changer.journal.tail()[-1].outcome == ChangeStatus.DONE
     assert harness.server.counters.requests["/services/{id}/update"] == 1
 
 
@@ -195,9 +195,9 @@ async def test_old_tasks_are_not_mistaken_for_new_ones(harness: ChangerHarness) 
     # GIVEN a service whose tasks were never listed here WHEN it is updated to an image that does not exist
     end, _ = await harness.do("docker service update --image nosuch/image:9 --no-resolve-image webapp1")
     # THEN that is a failure, with the engine's reason
-    assert end.ending is Ending.FAILING
+    assert end.ending is ChangeStatus.FAILING
     assert "nosuch/image:9" in end.message
-    assert harness.changer.journal.tail()[-1].outcome == Ending.FAILING
+    assert harness.changer.journal.tail()[-1].outcome == ChangeStatus.FAILING
 
 
 async def test_drain_waits_until_the_node_is_empty(harness: ChangerHarness) -> None:
@@ -218,7 +218,7 @@ async def test_detached_change_does_not_wait(harness: ChangerHarness) -> None:
     # WHEN a service is created with -d and a secret
     end, progress = await harness.do("docker service create -d --name quick -e API_TOKEN=hush nginx:1.27")
     # THEN it is done at once, and the secret is nowhere written
-    assert (end.ending, end.message, progress) == (Ending.DONE, "quick created", [])
+    assert (end.ending, end.message, progress) == (ChangeStatus.DONE, "quick created", [])
     assert "hush" not in harness.path.read_text()
     assert harness.spec("quick")["TaskTemplate"]["ContainerSpec"]["Env"] == ["API_TOKEN=hush"]
 
@@ -231,7 +231,7 @@ async def test_conflicting_update_can_be_merged(harness: ChangerHarness) -> None
     outcome = await harness.changer.submit(mine)
     # THEN nothing is overwritten, and the journal records the conflict
     assert outcome.state is OutcomeState.CONFLICT
-    assert harness.changer.journal.tail()[-1].outcome == Ending.CONFLICT
+    assert harness.changer.journal.tail()[-1].outcome == ChangeStatus.CONFLICT
     assert outcome.retry is not None
     # WHEN both are planned together
     both = await harness.changer.prepare_merged(outcome.retry)

@@ -19,8 +19,8 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run import shutdown
 from backends.change.run.batch import Batch, prepare_all
-from backends.change.run.journal import Ending
-from backends.change.run.recovery import Recovering, Unfinished, find_unfinished, prepare_recovery
+from backends.change.run.journal import ChangeStatus
+from backends.change.run.recovery import RecoveryPlan, Unfinished, find_unfinished, prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.model import Kind
 from tests.contract.test_changer_contract import ChangerHarness, harness
@@ -105,15 +105,15 @@ async def _unfinished(harness: ChangerHarness) -> Unfinished:
     return change
 
 
-async def _planned(harness: ChangerHarness, *, undo: bool) -> Recovering:
+async def _planned(harness: ChangerHarness, *, undo: bool) -> RecoveryPlan:
     request = (await _unfinished(harness)).request(undo=undo)
     assert not isinstance(request, str), request
     planned = await prepare_recovery(harness.changer, request)
-    assert isinstance(planned, Recovering), planned
+    assert isinstance(planned, RecoveryPlan), planned
     return planned
 
 
-async def _execute(planned: Recovering) -> ChangeResult:
+async def _execute(planned: RecoveryPlan) -> ChangeResult:
     return await planned.execute(lambda _: None, lambda *_: None)
 
 
@@ -131,7 +131,7 @@ async def test_killed_rotation_is_finished_or_undone(
     assert (stat.S_IMODE(record.stat().st_mode), stat.S_IMODE(record.parent.stat().st_mode)) == (0o600, 0o700)
     assert not any(secret in record.read_text() for secret in (CONTENT, PASSWORD, "bmV3LWNvbnRlbnQ"))
     end = await _execute(await _planned(services, undo=undo))
-    assert end.ending is Ending.DONE, end.text
+    assert end.ending is ChangeStatus.DONE, end.text
     assert await _secrets(services) == ["db_password" if undo else "db_password_v2"] * 2
     assert ("db_password_v2" in json.dumps(await services.cluster.engine.call("GET", "/secrets"))) is not undo
     assert not _files(services)

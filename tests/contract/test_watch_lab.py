@@ -9,7 +9,7 @@ import pytest
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
-from backends.change.run.journal import Ending, Journal
+from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.watch import Goal, interest_for
 from backends.swarm import SwarmCluster
 from tests.contract.test_swarm_lab import cluster, until
@@ -43,7 +43,7 @@ async def test_rollback_that_swarm_never_completes_still_ends(lab: Lab, cluster:
         goals.extend(own)
         cluster.watch(interest_for(goals))
         result = await changer.follow(prepared, outcome, own, lambda _: None)
-        assert result.ending is Ending.DONE, result.message
+        assert result.ending is ChangeStatus.DONE, result.message
         assert result.message.endswith(CASES[name][2])
         assert docker("service", "inspect", "--format={{.UpdateStatus.State}}", name).strip() == "rollback_started"
 

@@ -11,7 +11,7 @@ from typing import Any, cast
 
 from textual import events
 
-from backends.api import Budget, Engine, ExecRequest, ExecSession, Interest, Json, LogOptions, Nodes
+from backends.api import Engine, ExecRequest, ExecSession, Interest, Json, LogOptions, Nodes, RequestStats
 from backends.errors import Unreachable
 from backends.fake.demo_routes import DemoRoutes
 from backends.model import Changes, Event, Key, Kind, Link, LinkState, Snapshot
@@ -112,7 +112,7 @@ class FakeCluster:
     def __init__(self, snapshot: Snapshot) -> None:
         self.snapshot = snapshot
         self.events = FakeLog()
-        self.budget = Budget()
+        self.budget = RequestStats()
         self.nodes: Nodes | None = None
         self.routes: RouteSource = DemoRoutes(self)
         self.engine = cast(Engine, NoEngine())
@@ -217,7 +217,7 @@ def _manager(engine: Any) -> Any:
     )
 
 
-class FakeComposer:
+class FakeSessionFactory:
     """Creates sessions on fake clusters."""
 
     def __init__(self) -> None:
@@ -262,7 +262,7 @@ def make_app(
     keymap = Keymap(actions_for(TABLES), keys)
     return DnetApp(
         app_session,
-        FakeComposer(),
+        FakeSessionFactory(),
         keymap,
         start=Location(view),
         appearance=look,

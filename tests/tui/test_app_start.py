@@ -12,7 +12,7 @@ from textual.events import Callback
 from textual.pilot import Pilot
 
 from backends.model import EMPTY, Changes, Key, Kind, Link, LinkState
-from tests.tui.stage import NOW, FakeComposer, all_changed, cluster_of, live, make_app, screen_text
+from tests.tui.stage import NOW, FakeSessionFactory, all_changed, cluster_of, live, make_app, screen_text
 from tui.app import DnetApp
 from tui.screens.yes_no import YesNo
 
@@ -105,9 +105,9 @@ async def test_switching_context_starts_a_new_session() -> None:
         await until(pilot, shows(app, "prod-eu"))
         await until(pilot, lambda: first.closed)
         assert app.main.session is app.session
-        composer = app.composer
-        assert isinstance(composer, FakeComposer)
-        assert composer.sessions[0] is app.session
+        session_factory = app.session_factory
+        assert isinstance(session_factory, FakeSessionFactory)
+        assert session_factory.sessions[0] is app.session
 
 
 async def test_switching_context_declines_an_open_prompt() -> None:

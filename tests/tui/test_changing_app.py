@@ -24,7 +24,7 @@ from backends.engine.client import SdkEngine
 from backends.fake import FakeServer
 from backends.model import Kind
 from backends.transport.base import transport_for
-from tests.tui.stage import FakeComposer, screen_text
+from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import DnetApp
@@ -93,7 +93,7 @@ async def stage(
     async with FakeServer("demo") as server:
         engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
         session = Session(cluster=EngineCluster(engine), context="lab", mark=mark, journal=journal, readonly=readonly)
-        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
+        app = DnetApp(session, FakeSessionFactory(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=(120, 40)) as pilot:
             s = Stage(app, pilot, server)
             await s.see(FIRST_SEEN.get(view, "worker-1"))

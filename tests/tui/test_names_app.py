@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.engine.client import SdkEngine
-from tests.tui.stage import FakeComposer, screen_text
+from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
@@ -16,7 +16,9 @@ from tui.tables.registry import TABLES
 
 async def test_e_shows_failing_names_and_their_fix() -> None:
     session = Session(cluster=DemoCluster(DemoTransport("demo"), SdkEngine), context="demo", demo=True)
-    app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location("services", filter="shop_web"))
+    app = DnetApp(
+        session, FakeSessionFactory(), Keymap(actions_for(TABLES)), start=Location("services", filter="shop_web")
+    )
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:"))
         # WHEN the names of a service are requested

@@ -19,7 +19,7 @@ from backends.fake import FakeServer
 from backends.fake.demo_routes import DemoRoutes
 from backends.model import LinkState
 from backends.transport.base import transport_for
-from tests.tui.stage import FakeComposer, screen_text
+from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import DnetApp
@@ -104,7 +104,7 @@ async def stage(
         first, far = (SdkEngine(transport_for(EndpointSpec(f"unix://{one.socket_path}"))) for one in (server, other))
         cluster = EngineCluster(first, routes=DemoRoutes)
         session = Session(cluster=cluster, context="lab", mark=mark, readonly=readonly)
-        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
+        app = DnetApp(session, FakeSessionFactory(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=size) as pilot:
             s = Stage(app, pilot, server)
             await s.see("registry-cache" if view == "containers" else "myoverlaynetwork")

@@ -19,7 +19,7 @@ from backends.fake.demo_routes import DemoRoutes
 from backends.fake.joining import demo_host_connector
 from backends.ssh.questions import Question, QuestionKind
 from backends.transport.base import transport_for
-from tests.tui.stage import FakeComposer, screen_text
+from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
@@ -41,7 +41,7 @@ async def stage(
         session = Session(
             cluster=cluster, context="lab", host_connector=functools.partial(demo_host_connector, cluster), **more
         )
-        app = DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=Location(view))
+        app = DnetApp(session, FakeSessionFactory(), Keymap(actions_for(TABLES)), start=Location(view))
         async with app.run_test(size=size) as pilot:
             s = Stage(app, pilot, server)
             await s.see("box" if scene == "plain" else "worker-1")

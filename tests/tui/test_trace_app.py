@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.engine.client import SdkEngine
-from tests.tui.stage import FakeComposer, screen_text
+from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
@@ -17,7 +17,7 @@ from tui.tables.registry import TABLES
 
 def app_at(location: Location) -> DnetApp:
     session = Session(cluster=DemoCluster(DemoTransport("demo"), SdkEngine), context="demo", demo=True)
-    return DnetApp(session, FakeComposer(), Keymap(actions_for(TABLES)), start=location)
+    return DnetApp(session, FakeSessionFactory(), Keymap(actions_for(TABLES)), start=location)
 
 
 async def test_t_finds_out_why_a_service_does_not_reach_its_database() -> None:

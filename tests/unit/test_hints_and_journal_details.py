@@ -30,7 +30,7 @@ from tests.unit.headless.test_settle import NEED, loaded
 from tests.unit.tables.tables_world import render_context
 from tests.unit.trace.test_report import evidence_for
 from tui.actions.line.docker_lines import translate
-from tui.forms.spec import Gathered
+from tui.forms.spec import FormData
 from tui.headless import completion
 from tui.headless.settle import skipped_nodes
 from tui.locations import Location
@@ -147,7 +147,7 @@ def test_nodes_are_skipped_because_ssh_is_off() -> None:
 
 def test_a_subnet_names_the_nodes_whose_routes_were_not_read() -> None:
     form = _form(NETWORK="n", subnet="10.77.0.0/24")
-    form.load(Gathered(extra=KnownRoutes((NodeRoutes("m1", "m1"),), (("w1", "down, skipped"),), NOW)))
+    form.load(FormData(extra=KnownRoutes((NodeRoutes("m1", "m1"),), (("w1", "down, skipped"),), NOW)))
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert "Not checked against the routes of w1." in str(form.view.errors("subnet"))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import Calls, Opens
+from tui.actions.handlers import CallHandler, OpenHandler
 from tui.actions.spec import ActionSpec
 
 _VIEW = frozenset({"alarms"})
@@ -14,7 +14,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         help="Goes to the object of the alarm on screen; with several or none, lists all alarms.",
         keys=("exclamation_mark",),
         low_priority=True,
-        run=Calls("alarm-go"),
+        run=CallHandler("alarm-go"),
     ),
     ActionSpec(
         id="alarm.list",
@@ -22,7 +22,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         help="Shows the alarms that fired since dnet-tui started, and the rules.",
         group="Program",
         verb="alarms",
-        run=Opens("alarms"),
+        run=OpenHandler("alarms"),
     ),
     ActionSpec(
         id="alarm.mute",
@@ -33,7 +33,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         views=_VIEW,
         group="Page",
         footer=2,
-        run=Calls("alarm-mute"),
+        run=CallHandler("alarm-mute"),
     ),
     ActionSpec(
         id="alarm.mute-all",
@@ -44,7 +44,7 @@ ALARMS: tuple[ActionSpec, ...] = (
         views=_VIEW,
         group="Page",
         footer=3,
-        run=Calls("alarm-mute-all"),
+        run=CallHandler("alarm-mute-all"),
     ),
     ActionSpec(
         id="alarm.try",
@@ -55,6 +55,6 @@ ALARMS: tuple[ActionSpec, ...] = (
         views=_VIEW,
         group="Page",
         footer=4,
-        run=Calls("alarm-try"),
+        run=CallHandler("alarm-try"),
     ),
 )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from tui.actions.handlers import Calls
+from tui.actions.handlers import CallHandler
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS, TABLE_IDS
 from tui.tables.load import LOAD
@@ -38,7 +38,7 @@ ARRANGE: tuple[ActionSpec, ...] = (
         views=TABLE_IDS,
         group="List",
         verb="wide",
-        run=Calls("toggle-wide"),
+        run=CallHandler("toggle-wide"),
     ),
 )
 

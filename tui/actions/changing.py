@@ -16,7 +16,7 @@ from backends import quoting
 from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapshot
 from backends.state.relations import relations
 from backends.state.wording import listing, short_image
-from tui.actions.handlers import MakesChange, Prompts, can_change_row
+from tui.actions.handlers import ChangeHandler, Prompts, can_change_row
 from tui.actions.objects import find, format_kinds, get, name_of
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
 
@@ -301,7 +301,7 @@ def _service(
         changes=True,
         when=when,
         lines=lines,
-        run=Prompts(prompt) if prompt else MakesChange(lines),
+        run=Prompts(prompt) if prompt else ChangeHandler(lines),
     )
 
 

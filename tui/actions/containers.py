@@ -10,7 +10,7 @@ import msgspec
 from backends.model import RUNNING, Container, Ipam, Key, Kind, Network, Volume
 from tui.actions.changing import lines_of, removal_lines
 from tui.actions.exec_targets import exec_targets
-from tui.actions.handlers import MakesChange
+from tui.actions.handlers import ChangeHandler
 from tui.actions.objects import find, get
 from tui.actions.opening import GoTo
 from tui.actions.shell import connects_on_demand, container_for
@@ -105,7 +105,7 @@ def _spec(
         low_priority=True,
         when=_exists,
         lines=_line_builder(verb),
-        run=MakesChange(lines or _line_builder(verb)),
+        run=ChangeHandler(lines or _line_builder(verb)),
     )
 
 
@@ -218,7 +218,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         changes=True,
         low_priority=True,
         when=_exists,
-        run=MakesChange(_remove),
+        run=ChangeHandler(_remove),
     ),
     ActionSpec(
         id="object.duplicate",

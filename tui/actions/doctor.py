@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.model import Kind
 from backends.state.findings import DOCTOR
-from tui.actions.handlers import Opens, page_action
+from tui.actions.handlers import OpenHandler, page_action
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 
 
@@ -19,7 +19,7 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         help="Checks networking on all nodes: ports, overlays, DNS, firewalls, load balancers.",
         group="Program",
         verb="doctor",
-        run=Opens("doctor"),
+        run=OpenHandler("doctor"),
     ),
     ActionSpec(
         id="open.doctor",
@@ -31,7 +31,7 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         views=frozenset({"overview"}),
         footer=1,
         when=_is_doctor_row,
-        run=Opens("doctor"),
+        run=OpenHandler("doctor"),
     ),
     page_action(
         "doctor.open", "evidence", "Shows the evidence.", "enter", call="activate", footer=1, low_priority=True

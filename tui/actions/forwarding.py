@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from backends.model import Key, Snapshot
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets
-from tui.actions.handlers import Opens, page_action
+from tui.actions.handlers import OpenHandler, page_action
 from tui.actions.objects import find
 from tui.actions.shell import LOOKUP_ORDER, can_exec, connects_on_demand
 from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
@@ -167,7 +167,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
         help="Shows the forwarded ports and their traffic.",
         group="Program",
         verb="forwards",
-        run=Opens("forwards"),
+        run=OpenHandler("forwards"),
     ),
     page_action(
         "forward.end", "close", "Closes the port on this machine.", "ctrl+d", views=_VIEW, low_priority=True, footer=1

@@ -10,7 +10,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies, LineBuilder
 from tui.locations import Location
 
 
-class Calls(Struct, frozen=True):
+class CallHandler(Struct, frozen=True):
     """Action handler that calls a named method of the screen, dialog or page with the ``:`` command's arguments."""
 
     name: str
@@ -19,7 +19,7 @@ class Calls(Struct, frozen=True):
         context.ui.call(self.name, *context.arguments)
 
 
-class Opens(Struct, frozen=True):
+class OpenHandler(Struct, frozen=True):
     """Action handler that opens a view or page that is not tied to a selected object."""
 
     view: str
@@ -47,7 +47,7 @@ class Prompts(Struct, frozen=True):
         context.ui.prompt(self.name, *context.targets)
 
 
-class MakesChange(Struct, frozen=True):
+class ChangeHandler(Struct, frozen=True):
     """Action handler that builds docker commands for the selected rows and submits them to be confirmed and run."""
 
     lines: LineBuilder
@@ -91,7 +91,7 @@ def page_action(
         searching=searching,
         low_priority=low_priority,
         changes=changes,
-        run=Calls(call or id.replace(".", "-")),
+        run=CallHandler(call or id.replace(".", "-")),
     )
 
 

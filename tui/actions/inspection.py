@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model import Key, Kind, Snapshot, Task
 from backends.state.relations import relations
 from tui.actions.copying import COPIES, copy_text
-from tui.actions.handlers import Calls, page_action
+from tui.actions.handlers import CallHandler, page_action
 from tui.actions.objects import name_of
 from tui.actions.opening import GoTo, scope_with
 from tui.actions.spec import ActionContext, ActionSpec, Applies
@@ -182,7 +182,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         panes=frozenset({"detail"}),
         group="Object",
         footer=11,
-        run=Calls("copy-command"),
+        run=CallHandler("copy-command"),
     ),
     ActionSpec(
         id="copy.secrets",
@@ -192,7 +192,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
         views=LIST_IDS | {"describe"},
         low_priority=True,
-        run=Calls("copy-with-secrets"),
+        run=CallHandler("copy-with-secrets"),
     ),
 )
 

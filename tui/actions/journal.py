@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import Opens, Prompts, page_action
+from tui.actions.handlers import OpenHandler, Prompts, page_action
 from tui.actions.spec import ActionSpec
 
 _VIEW = frozenset({"journal"})
@@ -15,7 +15,7 @@ JOURNAL: tuple[ActionSpec, ...] = (
         help="Shows the changes made from here: time, docker command, outcome.",
         group="Program",
         verb="journal",
-        run=Opens("journal"),
+        run=OpenHandler("journal"),
     ),
     ActionSpec(
         id="change.recover",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import Calls
+from tui.actions.handlers import CallHandler
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, LISTS, MORE_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS, ViewSpec
 from tui.locations import Location
@@ -59,7 +59,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
         title="palette",
         help="Finds any action, view or object by name.",
         keys=("ctrl+p",),
-        run=Calls("palette"),
+        run=CallHandler("palette"),
     ),
     ActionSpec(
         id="filter",
@@ -105,7 +105,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
         keys=("ctrl+q",),
         verb="quit",
         aliases=("q", "q!", "exit"),
-        run=Calls("quit"),
+        run=CallHandler("quit"),
     ),
     ActionSpec(
         id="refresh",
@@ -113,7 +113,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
         help="Reloads the current view; reconnects immediately if the connection is lost.",
         keys=("ctrl+r", "f5"),
         verb="refresh",
-        run=Calls("refresh"),
+        run=CallHandler("refresh"),
     ),
     ActionSpec(
         id="save",
@@ -124,7 +124,7 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
         verb="save",
         arguments="[FILE]",
         footer=14,
-        run=Calls("save"),
+        run=CallHandler("save"),
     ),
 )
 
@@ -160,7 +160,7 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
         help="Switches between this view and the last one.",
         keys=("minus",),
         group="Views",
-        run=Calls("last-view"),
+        run=CallHandler("last-view"),
     ),
 )
 
@@ -175,7 +175,7 @@ def _call(
     group: str = "List",
     views: frozenset[str] = frozenset(),
 ) -> ActionSpec:
-    return ActionSpec(id=id, title=title, help=help, keys=keys, group=group, views=views, run=Calls(call))
+    return ActionSpec(id=id, title=title, help=help, keys=keys, group=group, views=views, run=CallHandler(call))
 
 
 PANES: tuple[ActionSpec, ...] = (

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import Calls, Opens
+from tui.actions.handlers import CallHandler, OpenHandler
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.locations import Location
 
 
 def _page(view: str, title: str, help: str, *aliases: str) -> ActionSpec:
     return ActionSpec(
-        id=f"page.{view}", title=title, help=help, verb=view, aliases=aliases, group="Views", run=Opens(view)
+        id=f"page.{view}", title=title, help=help, verb=view, aliases=aliases, group="Views", run=OpenHandler(view)
     )
 
 
@@ -59,7 +59,7 @@ PROGRAM: tuple[ActionSpec, ...] = (
         verb="theme",
         arguments="NAME",
         choices=lambda _: ("auto", "dark", "light", "ansi"),
-        run=Calls("theme"),
+        run=CallHandler("theme"),
     ),
     ActionSpec(
         id="debug",
@@ -75,6 +75,6 @@ PROGRAM: tuple[ActionSpec, ...] = (
         help="Switches to the built-in demo cluster.",
         group="Program",
         verb="demo",
-        run=Calls("demo"),
+        run=CallHandler("demo"),
     ),
 )

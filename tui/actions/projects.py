@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model import RUNNING, Key, Kind
 from backends.state.projects import projects
 from tui.actions.changing import lines_of, removal_lines
-from tui.actions.handlers import MakesChange
+from tui.actions.handlers import ChangeHandler
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
 
 
@@ -49,7 +49,7 @@ def _spec(name: str, title: str, help: str, key: str, footer: int) -> ActionSpec
         changes=True,
         low_priority=True,
         when=_exists,
-        run=MakesChange(_line_builder(name)),
+        run=ChangeHandler(_line_builder(name)),
     )
 
 

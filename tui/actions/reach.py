@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.errors import HostKeyRefused
 from backends.model import Kind, LinkState
-from tui.actions.handlers import Calls
+from tui.actions.handlers import CallHandler
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
@@ -141,6 +141,6 @@ REACH: tuple[ActionSpec, ...] = (
         help="Opens the first pending confirmation: for a slow change or an SSH login.",
         keys=("A",),
         verb="answer",
-        run=Calls("question"),
+        run=CallHandler("question"),
     ),
 )

@@ -11,7 +11,7 @@ from tui.actions.doctor import DOCTOR_ACTIONS
 from tui.actions.files import FILES
 from tui.actions.forms import FORMS
 from tui.actions.forwarding import FORWARDING
-from tui.actions.handlers import Calls
+from tui.actions.handlers import CallHandler
 from tui.actions.inspection import INSPECTION, PAGE_KEYS
 from tui.actions.journal import JOURNAL
 from tui.actions.keys.form_keys import FORM_KEYS
@@ -67,7 +67,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *PAGE_MODE_KEYS,
 )
 #: Names of the handlers that actions call; a page, a dialog or the screen implements each.
-CALLED = frozenset(action.run.name for action in ACTIONS if isinstance(action.run, Calls))
+CALLED = frozenset(action.run.name for action in ACTIONS if isinstance(action.run, CallHandler))
 
 
 def actions_for(tables: Tables) -> tuple[ActionSpec, ...]:

@@ -8,7 +8,7 @@ from backends import quoting
 from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
 from tui.actions.changing import format_error, removal_lines
 from tui.actions.containers import prefill_command
-from tui.actions.handlers import MakesChange, Opens, Prompts, page_action
+from tui.actions.handlers import ChangeHandler, OpenHandler, Prompts, page_action
 from tui.actions.objects import get
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
@@ -169,7 +169,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         footer=6,
         changes=True,
         when=_has_tag,
-        run=MakesChange(_renew),
+        run=ChangeHandler(_renew),
     ),
     ActionSpec(
         id="image.tag",
@@ -218,7 +218,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         group="Program",
         verb="df",
         aliases=("disk",),
-        run=Opens("disk"),
+        run=OpenHandler("disk"),
     ),
     ActionSpec(
         id="image.newer.tag",

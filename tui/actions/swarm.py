@@ -6,7 +6,7 @@ from backends.model import Kind
 from backends.quoting import command_line
 from tui.actions.changing import removal_lines
 from tui.actions.forms import opens_form
-from tui.actions.handlers import Opens, OpensForm, can_change_row
+from tui.actions.handlers import OpenHandler, OpensForm, can_change_row
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.frame.tabs import NEEDS_MANAGER
 from tui.locations import Location
@@ -161,7 +161,7 @@ SWARM: tuple[ActionSpec, ...] = (
         verb="tokens",
         aliases=("swarm",),
         when=_is_manager,
-        run=Opens("tokens"),
+        run=OpenHandler("tokens"),
     ),
     ActionSpec(
         id="swarm.settings",

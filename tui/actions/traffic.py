@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Kind
-from tui.actions.handlers import Opens
+from tui.actions.handlers import OpenHandler
 from tui.actions.objects import get, name_of
 from tui.actions.opening import scope_with, show_in_list
 from tui.actions.spec import ActionContext, ActionSpec, Applies
@@ -89,7 +89,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         help="Shows the connections in the whole swarm, and what has no traffic.",
         group="Program",
         verb="flows",
-        run=Opens("traffic"),
+        run=OpenHandler("traffic"),
     ),
     ActionSpec(
         id="matrix.does",

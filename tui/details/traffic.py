@@ -13,7 +13,7 @@ from backends.quoting import command_line
 from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.wording import listing
-from backends.traffic.flow import Flow, ListeningPort, Party, Traffic, Via
+from backends.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Via
 from backends.traffic.unused import UnusedDependency, is_up, unused
 from tui.details.container import container_name
 from tui.details.overview.swarm import flow as on_rows
@@ -69,7 +69,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
     section: str | tuple[int, str] = ""
     """The heading of the row's section with its sort position, such as ``(0, "Inbound")``; empty for no section."""
     flow: Flow
-    peer: Party
+    peer: FlowEndpoint
     """The peer that actions on this row, such as opening logs, apply to."""
     via_text: str = ""
     fault: bool = False
@@ -84,7 +84,7 @@ class TrafficRow(Value, frozen=True, kw_only=True):
         return _name(self.flow.caller), _name(self.flow.called), _name(self.peer)
 
 
-def _name(party: Party) -> str:
+def _name(party: FlowEndpoint) -> str:
     return party.name or party.address or "external"
 
 
@@ -107,7 +107,7 @@ def traffic_rows(traffic: Traffic, snapshot: Snapshot, of: Key | None) -> Iterat
 
 
 def _pair(
-    part: str | tuple[int, str], flow: Flow, other: Party, how: str | None = None, fault: bool = False
+    part: str | tuple[int, str], flow: Flow, other: FlowEndpoint, how: str | None = None, fault: bool = False
 ) -> TrafficRow:
     # Names may be the same on several nodes.
     caller, called = (
@@ -138,10 +138,10 @@ def _listeners(traffic: Traffic, snapshot: Snapshot, of: Key, own: frozenset[Key
         names = dict.fromkeys(caller for each in sides for caller in callers.get((each, port, protocol), ()))
         how = f"from {listing(list(names))}" if names else "no traffic seen"
         container = snapshot.containers.get(side.id)
-        called = Party(key=side, name=container_name(container, snapshot) if container is not None else "")
-        where = Party(name=name)
+        called = FlowEndpoint(key=side, name=container_name(container, snapshot) if container is not None else "")
+        where = FlowEndpoint(name=name)
         flow = Flow(caller=where, called=called, port=port, protocol=protocol)
-        other = Party(key=side, name=name)
+        other = FlowEndpoint(key=side, name=name)
         yield _pair((2, "Listening"), flow, other, "unreachable" if listener.loopback else how, listener.loopback)
 
 
@@ -158,10 +158,12 @@ def _idle_neighbours(
     idle = [one for one in near if is_up(one.service) and one.service.key not in peers]
     ports = {service_of(one.container, snapshot): one for one in reversed(traffic.listeners) if not one.loopback}
     for neighbour in idle if len(idle) <= _MAX_IDLE else ():
-        other = Party(key=neighbour.service.key, name=neighbour.service.name)
+        other = FlowEndpoint(key=neighbour.service.key, name=neighbour.service.name)
         port, network = ports.get(other.key), listing([network.name for network in neighbour.networks])
         number, protocol = (port.port, port.protocol) if port else (0, "tcp")
-        flow = Flow(caller=Party(name=service.name), called=other, port=number, protocol=protocol, network=network)
+        flow = Flow(
+            caller=FlowEndpoint(name=service.name), called=other, port=number, protocol=protocol, network=network
+        )
         yield _pair((3, "Reachable, no traffic seen"), flow, other, "" if port else "no port seen")
 
 
@@ -339,7 +341,7 @@ def traffic_summary(sheet: Sheet, traffic: Traffic, key: Key) -> None:
         sheet.fact("outbound", called or ("none", "muted"))
 
 
-def _counts(peers: Iterable[tuple[Party, int]]) -> str:
+def _counts(peers: Iterable[tuple[FlowEndpoint, int]]) -> str:
     """Formats peers with their connection counts: ``shop_web 89, observe_prometheus 8``."""
     counts = Counter[str]()
     for party, now in peers:

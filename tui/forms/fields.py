@@ -134,7 +134,7 @@ def _closing_quote(text: str, start: int) -> int:
         at += 2
 
 
-class Shape(Enum):
+class InputType(Enum):
     """Input type of a field."""
 
     TEXT = "text"
@@ -157,7 +157,7 @@ class Field:
     name: str
     label: str
     section: Section
-    shape: Shape
+    shape: InputType
     spec: FieldSpec
     flag: Flag | None = None
     source: Source = Source.NONE
@@ -215,13 +215,13 @@ def _flags(spec: FormSpec) -> Iterator[Field]:
             continue
         field_spec = spec.fields.get(flag.name, FieldSpec())
         if flag.is_bool:
-            shape = Shape.SWITCH
+            shape = InputType.SWITCH
         elif flag.repeatable:
-            shape = Shape.LIST
+            shape = InputType.LIST
         elif field_spec.lines and not flag.secret:
-            shape = Shape.LINES
+            shape = InputType.LINES
         else:
-            shape = Shape.CHOICE if flag.choices or field_spec.choices is not None else Shape.TEXT
+            shape = InputType.CHOICE if flag.choices or field_spec.choices is not None else InputType.TEXT
         label = field_spec.label or _label_from_name(flag.name.removeprefix(_PREFIXES.get(flag.section, "")))
         yield Field(flag.name, label, flag.section, shape, field_spec, flag, flag.source)
 
@@ -245,7 +245,7 @@ def arguments(spec: FormSpec) -> tuple[Field, ...]:
         name = verb.argument(number)
         field_spec = spec.fields.get(name, FieldSpec())
         source = verb.sources[min(number, len(verb.sources) - 1)] if verb.sources else Source.NONE
-        shape = Shape.WORDS if verb.max_args is None and number == count - 1 else Shape.TEXT
+        shape = InputType.WORDS if verb.max_args is None and number == count - 1 else InputType.TEXT
         label = field_spec.label or _label_from_name(name)
         fields.append(
             Field(

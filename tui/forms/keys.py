@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
 
-from tui.forms.fields import Shape
+from tui.forms.fields import InputType
 from tui.forms.model import Form
 
 
@@ -79,7 +79,7 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
     field = form.field
     if field is None:
         return False
-    if field.shape in (Shape.SWITCH, Shape.CHOICE):
+    if field.shape in (InputType.SWITCH, InputType.CHOICE):
         if key in ("left", "right", "space"):
             form.choose(-1 if key == "left" else 1)
         elif key in ("backspace", "delete"):

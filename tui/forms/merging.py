@@ -16,7 +16,7 @@ from backends.change.run.outcome import Outcome
 from backends.change.service.edit import KEYS, before_equals
 from backends.change.service.ports import parse_ports, show_port
 from backends.change.spec import as_object
-from tui.forms.fields import Shape, all_fields
+from tui.forms.fields import InputType, all_fields
 from tui.forms.model import Form
 from tui.forms.spec import Original, Values
 from tui.forms.validation import validate
@@ -96,7 +96,7 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
         return None
     target = outcome.retry.targets[0]
     now = edit.rebase(form.view, as_object(target.before), target.version)
-    lists = [field.name for field in all_fields(form.spec).values() if field.shape is Shape.LIST]
+    lists = [field.name for field in all_fields(form.spec).values() if field.shape is InputType.LIST]
     return EditMerge(form, now, merge_rows(original.values, now.values, form.values, lists))
 
 

@@ -17,8 +17,8 @@ from backends.change.request import Request
 from tui.actions.keys.form_keys import FORM_KEYS
 from tui.actions.keys.modes import ModeKeys
 from tui.actions.line.paths import is_local_engine, paths
-from tui.forms.fields import Field, FieldGroup, ListItem, Shape, all_fields, groups_of
-from tui.forms.spec import FieldOffer, FormSpec, FormView, Gathered, Original, Values
+from tui.forms.fields import Field, FieldGroup, InputType, ListItem, all_fields, groups_of
+from tui.forms.spec import FieldOffer, FormData, FormSpec, FormView, Original, Values
 from tui.forms.validation import Validation, field_name, validate
 from tui.forms.values import cleaned, values_of
 from tui.frame.line_edit import LineEdit
@@ -81,7 +81,7 @@ class Form:
         self._completion = completion
         self.keys = _KEYS
         """The current key bindings, for texts that mention them."""
-        self.gathered = Gathered()
+        self.gathered = FormData()
         self.ready = spec.gather is None
         """True once ``spec.gather`` has loaded the form's data, or if there is nothing to load."""
         self.sending = False
@@ -162,7 +162,7 @@ class Form:
         """Fills the form from ``request``, which must be for the same docker subcommand as the form."""
         self.fill(values_of(self.spec, request))
 
-    def load(self, gathered: Gathered) -> None:
+    def load(self, gathered: FormData) -> None:
         """Applies the data gathered from the engine to the fields that are still empty."""
         fresh = self.gathered.original is None
         typed_into = bool(self._raw) and (self.ready or bool(self.draft_since))
@@ -285,7 +285,7 @@ class Form:
         A multi-value field has one row per value if ``by_rows`` is set, plus an empty row while it has the focus.
         """
         raw = self._raw.get(field.name, ())
-        if field.shape is not Shape.LIST:
+        if field.shape is not InputType.LIST:
             return (raw[0] if raw else "",)
         if not self.by_rows:
             return (field.syntax.join(t for t in raw if t),)
@@ -336,7 +336,12 @@ class Form:
     def move(self, by: int, *, rows: bool = False) -> None:
         """Focuses the next or previous field, wrapping around. With ``rows``, also stops at each value of a list."""
         field = self.field
-        if rows and field is not None and field.shape is Shape.LINES and (edit := self.edit.to_line(by)) is not None:
+        if (
+            rows
+            and field is not None
+            and field.shape is InputType.LINES
+            and (edit := self.edit.to_line(by)) is not None
+        ):
             self.edit = edit
             return
         if rows and field is not None and 0 <= self.row + by < len(self.rows_of(field)):
@@ -348,7 +353,7 @@ class Form:
 
     def enter(self) -> None:
         """Inserts a newline in a multi-line field; otherwise goes to the next row or field."""
-        if self.field is not None and self.field.shape is Shape.LINES:
+        if self.field is not None and self.field.shape is InputType.LINES:
             self.type(self.edit.insert_text("\n"))
         else:
             self.move(1, rows=True)
@@ -385,7 +390,7 @@ class Form:
             return
         rows = self.rows_of(field)
         self.row = len(rows) - 1 if row < 0 else min(row, len(rows) - 1)
-        self.edit = LineEdit(rows[0]) if field.shape is Shape.LINES else LineEdit.of(rows[self.row])
+        self.edit = LineEdit(rows[0]) if field.shape is InputType.LINES else LineEdit.of(rows[self.row])
 
     # Typing
 
@@ -399,7 +404,7 @@ class Form:
         self.close_list()
         if moved_only:
             return
-        if field.shape is not Shape.LIST:
+        if field.shape is not InputType.LIST:
             values: tuple[str, ...] = (edit.text,)
         elif not self.by_rows:
             values = field.syntax.split(edit.text)
@@ -416,10 +421,10 @@ class Form:
     def paste(self, text: str) -> None:
         """Pastes into the field; in a list field, each line becomes a value."""
         field = self.field
-        if field is None or field.shape in (Shape.SWITCH, Shape.CHOICE) or self.frozen:
+        if field is None or field.shape in (InputType.SWITCH, InputType.CHOICE) or self.frozen:
             return
         rows = [row for row in text.replace("\r\n", "\n").replace("\r", "\n").split("\n") if row.strip()]
-        if field.shape is Shape.LIST and len(rows) > 1:
+        if field.shape is InputType.LIST and len(rows) > 1:
             old = [value for value in self._raw.get(field.name, ()) if value]
             new = [LineEdit().insert(row.strip()).text[:MAX_FIELD_LENGTH] for row in rows]
             self.set(field.name, [*old, *(value for value in new if value)])
@@ -433,7 +438,7 @@ class Form:
 
     def _item(self, field: Field) -> ListItem:
         """Returns the value under the cursor in a multi-value field, or the whole text of any other field."""
-        if field.shape is Shape.LIST:
+        if field.shape is InputType.LIST:
             return field.syntax.item_at(self.edit.text, self.edit.cursor)
         return ListItem(self.edit.text, 0, len(self.edit.text))
 
@@ -499,7 +504,7 @@ class Form:
             self._insert(field, self._item(field), Candidate(candidate.text.removesuffix(candidate.creates) + name))
 
     def _insert(self, field: Field, item: ListItem, chosen: Candidate) -> None:
-        text = field.syntax.join([chosen.text]) if field.shape is Shape.LIST and not chosen.more else chosen.text
+        text = field.syntax.join([chosen.text]) if field.shape is InputType.LIST and not chosen.more else chosen.text
         whole = self.edit.text[: item.start] + text + self.edit.text[item.end :]
         self.type(LineEdit(whole, item.start + len(text)), open_list=chosen.more)
 
@@ -541,7 +546,7 @@ class Form:
         if field is None or self.frozen:
             return
         now = self._raw.get(field.name, ("",))[0]
-        if field.shape is Shape.SWITCH:
+        if field.shape is InputType.SWITCH:
             opposite = "false" if field.flag is not None and field.flag.default == "true" else "true"
             self.set(field.name, () if now == opposite else (opposite,))
             return
@@ -583,12 +588,12 @@ class Form:
 
 
 def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ...]:
-    if field.shape in (Shape.SWITCH, Shape.CHOICE, Shape.WORDS):
+    if field.shape in (InputType.SWITCH, InputType.CHOICE, InputType.WORDS):
         return ()
     if field.spec.suggest is not None:
         return tuple(field.spec.suggest(view, typed))
     if field.flag is not None:
-        others = set(view.list(field.name)) - {typed} if field.shape is Shape.LIST else set()
+        others = set(view.list(field.name)) - {typed} if field.shape is InputType.LIST else set()
         return tuple(one for one in value_candidates(field.flag, typed, view.completion) if one.text not in others)
     needle = typed.lower()
     fitting = [one for one in candidates(field.source, view.completion) if needle in one.text.lower()]

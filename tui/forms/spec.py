@@ -46,7 +46,7 @@ class Original:
 
 
 @dataclass(frozen=True, slots=True)
-class Gathered:
+class FormData:
     """Data that ``FormSpec.gather`` fetched from the engine. Unknown values are left empty."""
 
     routes: Sequence[SubnetRoute] = ()
@@ -82,7 +82,7 @@ class FormView:
     values: Values
     ctx: RenderContext
     completion: CompletionContext
-    gathered: Gathered = Gathered()
+    gathered: FormData = FormData()
     focused: str = ""
     """Name of the focused field."""
     environment: CommandEnvironment = field(default_factory=lambda: CommandEnvironment(environ={}))
@@ -205,7 +205,7 @@ class TargetEngine:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Editing:
+class EditCallbacks:
     """Callbacks of a form that edits an existing object."""
 
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]]
@@ -273,7 +273,7 @@ class FormSpec:
 
     Raises ``BadCommand`` with all errors, whereas the form's other checks would report only the first.
     """
-    gather: Callable[[Cluster, tuple[Key, ...]], Awaitable[Gathered]] | None = None
+    gather: Callable[[Cluster, tuple[Key, ...]], Awaitable[FormData]] | None = None
     """Queries the engine when the form opens. May raise ``BackendError``."""
     done: Callable[[FormView, Outcome], Location] | None = None
     """Returns the location to open after a successful submit. By default, the object is selected in the ``view`` list.
@@ -282,22 +282,22 @@ class FormSpec:
     """Returns a request to plan and confirm after the form's own request has succeeded, or ``None``."""
     editor: bool = False
     """Whether the form's multi-line field opens in the user's editor as soon as the form has loaded."""
-    edit: Editing | None = None
+    edit: EditCallbacks | None = None
     """Set if the form edits an existing object."""
     build: Callable[[FormView, Request], Request | tuple[FlagError, ...]] | None = None
     """Builds the final request, for create forms that send more than the request built from the fields."""
     for_cluster: Callable[[FormSpec, Snapshot], FormSpec] = lambda spec, _: spec
     """Adds fields that depend on the cluster when the form opens, such as one per node."""
 
-    async def gathered(self, cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+    async def gathered(self, cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
         """Runs the ``gather`` callback, which fetches the form's data. A ``BackendError`` is returned as
-        ``Gathered.problem``.
+        ``FormData.problem``.
         """
         assert self.gather is not None
         try:
             return await self.gather(cluster, scope)
         except BackendError as error:
-            return Gathered(problem=f"{error} {error.hint}".strip())
+            return FormData(problem=f"{error} {error.hint}".strip())
 
     @property
     def edits(self) -> bool:

@@ -14,7 +14,7 @@ from backends.change.verbs import verb_for
 from backends.change.volume.verbs import VolumeCreate
 from backends.model import Key, Kind
 from tui.forms.network import facts
-from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Gathered, TargetEngine, Values
+from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine, Values
 from tui.locations import Location
 
 
@@ -22,12 +22,12 @@ def _without_node(values: Values) -> Values:
     return {name: texts for name, texts in values.items() if name != "node"}
 
 
-async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Prefills the node field with the node that the form was opened for."""
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None or node.id == cluster.snapshot.node_id:
-        return Gathered()
-    return Gathered(values={"node": (node.name,)})
+        return FormData()
+    return FormData(values={"node": (node.name,)})
 
 
 def _done(view: FormView, outcome: Outcome) -> Location:

@@ -13,7 +13,7 @@ from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic
 from backends.change.line import render
 from backends.change.plan import check
 from backends.change.request import Request, RequestSequence
-from tui.forms.fields import Field, Shape, all_fields
+from tui.forms.fields import Field, InputType, all_fields
 from tui.forms.spec import FormView, Values
 from tui.forms.values import BuildResult, build
 
@@ -127,7 +127,12 @@ def _short(problem: FlagError, spelled: str) -> str:
 
 def _not_a_choice(field: Field, text: str) -> FlagError | None:
     flag = field.flag
-    if flag is None or field.shape is not Shape.CHOICE or not flag.choices or {text, text.lower()} & {*flag.choices}:
+    if (
+        flag is None
+        or field.shape is not InputType.CHOICE
+        or not flag.choices
+        or {text, text.lower()} & {*flag.choices}
+    ):
         return None
     return FlagError(f"{text} is not a valid value", flag.name, instead=", ".join(flag.choices))
 

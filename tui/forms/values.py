@@ -13,7 +13,7 @@ from backends.change.cli.words import command_words, first_command
 from backends.change.line import docker_words, is_change, parse_line
 from backends.change.request import Request
 from backends.change.verbs import verb_of
-from tui.forms.fields import Shape, arguments
+from tui.forms.fields import InputType, arguments
 from tui.forms.spec import FormSpec, Values
 
 
@@ -34,7 +34,7 @@ def build(spec: FormSpec, values: Values) -> BuildResult:
     flag_values = spec.extra.to_flags(values)
     for field in arguments(spec):
         text = flag_values.get(field.name, ("",))[0]
-        if field.shape is Shape.WORDS:
+        if field.shape is InputType.WORDS:
             try:
                 args += command_words(text) if text else []
             except ValueError as error:
@@ -59,7 +59,7 @@ def values_of(spec: FormSpec, request: Request) -> dict[str, tuple[str, ...]]:
     rest = list(request.arguments)
     for field in arguments(spec):
         if rest:
-            values[field.name] = (COMMAND.show(rest) if field.shape is Shape.WORDS else rest.pop(0),)
+            values[field.name] = (COMMAND.show(rest) if field.shape is InputType.WORDS else rest.pop(0),)
     values = dict(spec.extra.from_flags(values))
     if request.node and any(flag.name == "node" for flag in spec.extra.flags):
         values["node"] = (request.node,)

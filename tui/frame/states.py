@@ -49,7 +49,7 @@ def state_of(snapshot: Snapshot) -> ScreenState:
     return _STATE_BY_LINK[link.state]
 
 
-class WholeScreen(Struct, frozen=True):
+class FullPageError(Struct, frozen=True):
     """Content of a full-page error state."""
 
     title: str
@@ -58,7 +58,7 @@ class WholeScreen(Struct, frozen=True):
     """Suggested shell commands that the user can copy with the ``c`` key, in the order they are numbered on screen."""
 
 
-def whole_screen(ctx: RenderContext, session: Session, width: int) -> WholeScreen | None:
+def whole_screen(ctx: RenderContext, session: Session, width: int) -> FullPageError | None:
     """Returns the full-page error for an engine that is unreachable or denies access, otherwise ``None``."""
     state = state_of(ctx.snapshot)
     if state is ScreenState.DENIED:
@@ -68,7 +68,7 @@ def whole_screen(ctx: RenderContext, session: Session, width: int) -> WholeScree
     return None
 
 
-def _error_page(title: str, ctx: RenderContext, session: Session, width: int) -> WholeScreen:
+def _error_page(title: str, ctx: RenderContext, session: Session, width: int) -> FullPageError:
     link = ctx.snapshot.link
     room = max(20, min(100, width - 8))
     lines: list[Line] = [BLANK]
@@ -97,7 +97,7 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
         lines.append(line("  ", (f"No automatic retry; {again}.", "muted")))
     if link.state is LinkState.DENIED and "docker" in link.problem + link.hint:
         lines.append(line("  ", ("The docker group grants root privileges on this machine.", "muted")))
-    return WholeScreen(title, tuple(lines), tuple(command for _, command in commands))
+    return FullPageError(title, tuple(lines), tuple(command for _, command in commands))
 
 
 def _suggestions(hint: str) -> list[tuple[str, str]]:

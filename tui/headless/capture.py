@@ -15,13 +15,13 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import start_probes
-from tui.headless.settle import ClusterWatch, ConnectedCluster, Need
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.tables.capture import format_endpoint, time_of
 from tui.text.ago import stamp
 from tui.text.span import line
 
 _KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NETWORK)
-_NEED = Need(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}), everywhere=True)
+_NEED = RequiredData(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}), everywhere=True)
 #: Maximum number of packets buffered while their delivery status is pending.
 _MAX_PACKETS = 50_000
 

@@ -15,7 +15,7 @@ from tui.frame.interest import MAX_SERVICES
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.load import wait_for_metrics
-from tui.headless.settle import ClusterWatch, Need
+from tui.headless.settle import ClusterWatch, RequiredData
 from tui.text.ago import stamp
 from tui.text.clean import clean
 
@@ -70,7 +70,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
     with ClusterWatch(cluster) as watch:
         cluster.watch(Interest(kinds=kinds, load=needs_metrics, all_load=True))
         # Query the managers first, so that a hanging node cannot delay their data.
-        initial = (await watch.settle(Need(kinds), args.timeout)).snapshot
+        initial = (await watch.settle(RequiredData(kinds), args.timeout)).snapshot
         # Only tasks show why replicas are missing, whether one is crash-looping, and how many addresses are in use. For
         # large swarms, address usage is estimated.
         services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.wanted)
@@ -79,7 +79,7 @@ async def run(cluster: Cluster, args: Arguments) -> int:
         ):
             kinds |= {Kind.TASK}
         cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))
-        need = Need(kinds, services=services)
+        need = RequiredData(kinds, services=services)
         result = await watch.settle(need, max(0.0, deadline - time.monotonic()))
         if Kind.CONTAINER in kinds:
             left = max(0.0, deadline - time.monotonic())

@@ -9,7 +9,7 @@ from backends.change.steps import Recorder
 from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.settle import ClusterWatch, ConnectedCluster, Need
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.text.clean import clean
 
 
@@ -18,7 +18,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if len(args.positionals) not in (1, 2):
         raise UsageError("compose takes a stack name and an optional output file")
     with ClusterWatch(connection.cluster) as watch:
-        await watch.settle(Need(frozenset()), args.timeout)
+        await watch.settle(RequiredData(frozenset()), args.timeout)
     stack, *files = args.positionals
     path = Path(files[0] if files else f"{stack}.yaml")
     compose = await compose_file(Recorder(connection.cluster.engine), stack)

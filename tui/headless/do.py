@@ -13,11 +13,11 @@ from backends.api import Json
 from backends.change.container.run_requests import ContainerRun
 from backends.change.diagnostic import format_diagnostic
 from backends.change.plan import ConfirmationLevel, Plan
+from backends.change.run.atomic import AtomicBatch
 from backends.change.run.batch import Batch
-from backends.change.run.journal import Ending, Journal
+from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
-from backends.change.run.together import AllOrNone
 from backends.change.run.watch import Goal, interest_for
 from backends.change.verbs import verb_of
 from tui.cli import UsageError
@@ -29,7 +29,12 @@ from tui.text.clean import clean
 
 #: Exit codes: refused or failed; outcome unknown.
 FAILED, UNKNOWN = 1, 3
-_CODES = {Ending.DONE: 0, Ending.ACCEPTED: 0, Ending.UNKNOWN: UNKNOWN, Ending.CANCELLED: USAGE_ERROR}
+_CODES = {
+    ChangeStatus.DONE: 0,
+    ChangeStatus.ACCEPTED: 0,
+    ChangeStatus.UNKNOWN: UNKNOWN,
+    ChangeStatus.CANCELLED: USAGE_ERROR,
+}
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:
@@ -91,7 +96,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
         changer.cluster.watch(interest_for(watched))
 
     try:
-        if isinstance(batch, AllOrNone):
+        if isinstance(batch, AtomicBatch):
             result = await batch.execute(progress, on_accepted)
         else:
             result = await changer.apply(prepared, progress, override=plan.fatal, on_accepted=on_accepted)
@@ -104,7 +109,7 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
     if prepared.changes or not result.ok:
         _show_result(result, args)
     elif verb_of(plan.request).prints is None:
-        _show_result(replace(result, ending=Ending.DONE, message=plan.message.rstrip(".")), args)
+        _show_result(replace(result, ending=ChangeStatus.DONE, message=plan.message.rstrip(".")), args)
     if result.ok and isinstance(plan.request, ContainerRun):
         progress("It runs in the background; its exit code is not checked.")
     _show_secrets(result.outcome)
@@ -160,7 +165,7 @@ def _prompt(question: str, *, exactly: bool = False) -> str:
 def _note_cancelled(batch: Batch) -> None:
     """Records the cancelled change in the journal. If the journal cannot be written, prints the error."""
     try:
-        batch.record_unsent(Ending.CANCELLED)
+        batch.record_unsent(ChangeStatus.CANCELLED)
     except OSError as error:
         plain.print_message(str(error))
 

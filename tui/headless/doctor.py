@@ -14,7 +14,7 @@ from backends.model import Kind
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.probes import inaccessible_nodes
-from tui.headless.settle import ClusterWatch, ConnectedCluster, Need
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
@@ -27,7 +27,7 @@ async def run(connection: ConnectedCluster, args: Arguments, style: plain.Style)
     cluster = connection.cluster
     with ClusterWatch(cluster) as watch:
         cluster.watch(Interest(kinds=_KINDS))
-        await watch.settle(Need(_KINDS, required=_KINDS), args.timeout)
+        await watch.settle(RequiredData(_KINDS, required=_KINDS), args.timeout)
     report = await examine(cluster)
     if not connection.demo:
         with contextlib.suppress(OSError):  # only the doctor view reads this file

@@ -14,13 +14,13 @@ from tui.details.events import event_object
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
-from tui.headless.settle import ClusterWatch, Need
+from tui.headless.settle import ClusterWatch, RequiredData
 from tui.tables.events import EventRow, events_table
 from tui.tables.spec import RenderContext
 from tui.text.fit import fit
 from tui.text.span import line
 
-_NEED = Need(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
+_NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
 #: Engines replay buffered events without an end marker. The replay counts as finished after this many seconds of
 #: silence, or in total.
 _REPLAY_IDLE, _REPLAY_TIMEOUT = 0.5, 3.0

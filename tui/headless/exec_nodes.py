@@ -15,9 +15,9 @@ from tui.headless import exec_all, plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import node_id
 from tui.headless.results import AT_ONCE, ExecResult, worst
-from tui.headless.settle import ClusterWatch, Need, SkippedNode
+from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode
 
-_NEED = Need(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
+_NEED = RequiredData(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
 #: Command timeout in seconds; effectively unlimited, as with ssh.
 _TIMEOUT = 7 * 86400.0
 

@@ -15,10 +15,10 @@ from tui.actions.objects import all_of, containers_shown_as, find, is_connected,
 from tui.actions.shell import container_for
 from tui.cli import UsageError
 from tui.details.container import container_name
-from tui.headless.settle import ClusterWatch, Need, SkippedNode, skipped_nodes
+from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode, skipped_nodes
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
-_PRIMARY_ONLY = Need(_KINDS, frozenset({Kind.CONTAINER}))
+_PRIMARY_ONLY = RequiredData(_KINDS, frozenset({Kind.CONTAINER}))
 _ALL_NODES = replace(_PRIMARY_ONLY, everywhere=True)
 _ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
 #: Minimum length of an ID prefix, as on the screen.
@@ -117,7 +117,7 @@ class Finder:
             ).snapshot
         return on_node(snapshot, node)
 
-    def _all_nodes_need(self, snapshot: Snapshot, node: str, services: frozenset[str]) -> Need:
+    def _all_nodes_need(self, snapshot: Snapshot, node: str, services: frozenset[str]) -> RequiredData:
         return replace(_ALL_NODES, only=node_id(snapshot, node), services=services)
 
 

@@ -14,10 +14,10 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.find_container import resolve_name
-from tui.headless.settle import ClusterWatch, Need, SkippedNode
+from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode
 from tui.tables.spec import Record
 
-_NEED = Need(
+_NEED = RequiredData(
     frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.TASK}),
     frozenset({Kind.CONTAINER}),
     everywhere=True,

@@ -17,7 +17,7 @@ from tui.cli import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
-from tui.headless.settle import ClusterWatch, Need
+from tui.headless.settle import ClusterWatch, RequiredData
 from tui.locations import Location
 from tui.tables.containers import CONTAINERS
 from tui.tables.networks import NETWORKS
@@ -55,11 +55,11 @@ class ListCommand:
     """Predicate that selects the rows shown without ``--all``."""
 
     @property
-    def need(self) -> Need:
+    def need(self) -> RequiredData:
         # Stacks are derived from their services.
         kind = Kind.SERVICE if self.table.kind is Kind.STACK else self.table.kind
         own = frozenset({kind} if kind else ())
-        return Need(self.kinds | own, own, everywhere=self.everywhere)
+        return RequiredData(self.kinds | own, own, everywhere=self.everywhere)
 
 
 LISTS: dict[str, ListCommand] = {

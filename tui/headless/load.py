@@ -20,12 +20,12 @@ from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.find_container import node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
-from tui.headless.settle import ClusterWatch, Need, SkippedNode
+from tui.headless.settle import ClusterWatch, RequiredData, SkippedNode
 from tui.locations import Location
 from tui.tables.spec import RenderContext
 from tui.tables.top import TOP
 
-_NEED = Need(
+_NEED = RequiredData(
     frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}), everywhere=True
 )
 #: Minimum seconds between two tables.

@@ -30,7 +30,7 @@ from backends.redaction import redacted_text
 from backends.state.fold.inputs import LOCAL_KINDS
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.headless.settle import ClusterWatch, ConnectedCluster, Need, settle_progress
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData, settle_progress
 from tui.text.clean import clean
 
 #: Exit code for an invalid or unconfirmed command.
@@ -90,7 +90,9 @@ async def _wait_for_target_node(connection: ConnectedCluster, request: Request, 
     """Waits until enough cluster data has loaded to determine which node the request must be sent to."""
     verb, cluster = verb_of(request), connection.cluster
     with ClusterWatch(cluster) as watch:
-        snapshot = (await watch.settle(Need(frozenset({Kind.NODE}) if request.node else frozenset()), limit)).snapshot
+        snapshot = (
+            await watch.settle(RequiredData(frozenset({Kind.NODE}) if request.node else frozenset()), limit)
+        ).snapshot
         if (
             verb.node is None
             or request.node
@@ -102,7 +104,7 @@ async def _wait_for_target_node(connection: ConnectedCluster, request: Request, 
             {Kind.NODE, Kind.CONTAINER, *(kind for kind, _ in named_objects(request)), *(verb.needs & LOCAL_KINDS)}
         )
         cluster.watch(Interest(kinds=kinds))
-        await watch.settle(Need(kinds, everywhere=True), limit)
+        await watch.settle(RequiredData(kinds, everywhere=True), limit)
 
 
 def _environment(connection: ConnectedCluster) -> CommandEnvironment:
@@ -127,7 +129,7 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
     deadline = time.monotonic() + limit
     with ClusterWatch(cluster) as watch:
         while not cluster.engine.api_version:
-            if (error := settle_progress(cluster.snapshot, Need(frozenset())).failed) is not None:
+            if (error := settle_progress(cluster.snapshot, RequiredData(frozenset())).failed) is not None:
                 raise error
             if time.monotonic() > deadline:
                 raise TimedOut(

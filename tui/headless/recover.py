@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.api import Json
 from backends.change.diagnostic import format_diagnostic
 from backends.change.run.changer import Changer
-from backends.change.run.recovery import Recovering, Unfinished, discard, find_unfinished, prepare_recovery
+from backends.change.run.recovery import RecoveryPlan, Unfinished, discard, find_unfinished, prepare_recovery
 from backends.change.run.unfinished import InUse, abandoned, folder_of
 from backends.model import Kind
 from backends.state.wording import listing
@@ -13,7 +13,7 @@ from tui.cli import UsageError
 from tui.headless import do, plain
 from tui.headless.arguments import Arguments
 from tui.headless.plan import plan_rows
-from tui.headless.settle import ClusterWatch, ConnectedCluster, Need
+from tui.headless.settle import ClusterWatch, ConnectedCluster, RequiredData
 from tui.text.ago import stamp
 from tui.text.clean import clean
 
@@ -36,7 +36,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     if (args.positionals and action not in _ACTIONS) or len(ids) > 1:
         raise UsageError("recover takes finish, undo or discard, and the ID of one change")
     with ClusterWatch(connection.cluster) as watch:
-        await watch.settle(Need(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)
+        await watch.settle(RequiredData(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)
     changer = Changer(connection.cluster, do.journal_of(connection, args), connection.context, connection.readonly)
     changes, unreadable = await find_unfinished(changer)
     for path in unreadable:
@@ -70,12 +70,12 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return await do.confirm_and_send(planned, args, connection.production)
 
 
-async def _planned(changer: Changer, change: Unfinished, *, undo: bool) -> Recovering | str:
+async def _planned(changer: Changer, change: Unfinished, *, undo: bool) -> RecoveryPlan | str:
     request = change.request(undo=undo)
     if isinstance(request, str):
         return request
     planned = await prepare_recovery(changer, request)
-    return planned if isinstance(planned, Recovering) else format_diagnostic(planned[0])
+    return planned if isinstance(planned, RecoveryPlan) else format_diagnostic(planned[0])
 
 
 async def _show(changer: Changer, change: Unfinished, as_json: bool) -> None:

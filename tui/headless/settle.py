@@ -21,7 +21,7 @@ _NOT_LIVE = _GONE | {LinkState.STALE}
 
 
 @dataclass(frozen=True, slots=True)
-class Need:
+class RequiredData:
     """The cluster data that must be loaded before a non-interactive command can run."""
 
     kinds: frozenset[Kind]
@@ -71,7 +71,7 @@ class Settled:
     skipped: tuple[SkippedNode, ...] = field(default=())
 
 
-def settle_progress(snapshot: Snapshot, need: Need) -> SettleProgress:
+def settle_progress(snapshot: Snapshot, need: RequiredData) -> SettleProgress:
     """Returns which of the data in ``need`` is still missing from the snapshot."""
     link = snapshot.link
     if link.state in _GONE:
@@ -116,7 +116,7 @@ def _others(snapshot: Snapshot) -> list[Node]:
     return [node for node in snapshot.nodes.values() if node.id != snapshot.node_id]
 
 
-def _pending(snapshot: Snapshot, node: Node, need: Need) -> bool:
+def _pending(snapshot: Snapshot, node: Node, need: RequiredData) -> bool:
     link = snapshot.links.get(node.id)
     if link is None or link.state in _NOT_LIVE:
         return False
@@ -127,7 +127,7 @@ def _pending(snapshot: Snapshot, node: Node, need: Need) -> bool:
 
 
 def skipped_nodes(
-    snapshot: Snapshot, need: Need, late: frozenset[str] = frozenset(), limit: float = 0.0, *, ssh: bool = True
+    snapshot: Snapshot, need: RequiredData, late: frozenset[str] = frozenset(), limit: float = 0.0, *, ssh: bool = True
 ) -> list[SkippedNode]:
     """Returns the nodes with missing data, sorted by name. ``late`` contains the nodes that did not respond within
     ``limit`` seconds. ``ssh`` is false if SSH is disabled.
@@ -208,7 +208,7 @@ class ClusterWatch:
         await asyncio.sleep(seconds)
         self._changed.clear()
 
-    async def settle(self, need: Need, limit: float, clock: Callable[[], float] = time.monotonic) -> Settled:
+    async def settle(self, need: RequiredData, limit: float, clock: Callable[[], float] = time.monotonic) -> Settled:
         """Waits until the cluster data described by ``need`` has loaded.
 
         Remote nodes that have not responded after ``limit`` seconds are skipped. Raises ``BackendError`` if the engine

@@ -16,11 +16,11 @@ from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import inaccessible_nodes
-from tui.headless.settle import ClusterWatch, Need
+from tui.headless.settle import ClusterWatch, RequiredData
 from tui.text.clean import clean
 
 CODES = {TraceVerdict.REACHED: 0, TraceVerdict.BLOCKED: 1, TraceVerdict.UNKNOWN: 3}
-_NEED = Need(frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}))
+_NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}))
 _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
 

@@ -42,7 +42,7 @@ class AlarmWatcher:
 
     def __init__(self, screen: ScreenUi) -> None:
         self._screen, self._session = screen, screen.session
-        settings = screen.dnet.composer.alarms
+        settings = screen.dnet.session_factory.alarms
         self.state = Alarms(rules=settings.rules)
         self._command = tuple(map(folders.expand, settings.command))
         self._seen = self._session.cluster.events.total

@@ -183,14 +183,14 @@ class MainScreen(Screen[None]):
 
         Raises ``LookupError`` if the location is not a list.
         """
-        view, composer, plain = location.view, self.dnet.composer, is_standalone(self.cluster.snapshot)
-        if (view == "stacks" and plain) or not (view in ("contexts", "events") or composer.columns.get(view)):
+        view, session_factory, plain = location.view, self.dnet.session_factory, is_standalone(self.cluster.snapshot)
+        if (view == "stacks" and plain) or not (view in ("contexts", "events") or session_factory.columns.get(view)):
             return table_of(location, plain=plain)
         if view not in self._tables:
             self._tables[view] = (
-                contexts_table(composer)
+                contexts_table(session_factory)
                 if view == "contexts"
-                else table_of(location, self.cluster.events, composer.columns)
+                else table_of(location, self.cluster.events, session_factory.columns)
             )
         return self._tables[view]
 

@@ -129,7 +129,7 @@ async def _tools(app: DnetApp, node_id: str) -> tuple[str, str]:
     from backends.inside.tools import has_image
     from tui.screens.helper_consent import prepare_node_access
 
-    screen, image = app.main, app.composer.tools_image
+    screen, image = app.main, app.session_factory.tools_image
     node = screen.cluster.snapshot.node_name(node_id) or "this machine"
     screen.hint(f"checking access to {node}; esc cancels")
     if image and await has_image(screen.cluster, node_id, image):

@@ -9,7 +9,7 @@ from backends.change.container.plan import containers
 from backends.change.container.requests import ContainerRemove, ContainerRename, ContainerUpdate
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.names import find_container, matching, unknown
-from backends.change.request import ManyNamed
+from backends.change.request import MultiTargetRequest
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Kind, Snapshot
 from backends.state.wording import listing
@@ -25,7 +25,7 @@ def state_check(invalid_states: frozenset[str] = frozenset(), instead: str = "")
     the fix to suggest.
     """
 
-    def check(request: ManyNamed, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
+    def check(request: MultiTargetRequest, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
         yield from unknown(request.names, snapshot, Kind.CONTAINER)
         for container in containers(request.names, snapshot):
             if container.state in invalid_states:

@@ -11,7 +11,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import OptionSet
 from backends.change.container.requests import ContainerRemove, ContainerRename, ContainerUpdate
 from backends.change.container.run_flags import CREATE
-from backends.change.request import ManyNamed
+from backends.change.request import MultiTargetRequest
 from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, name_segment, query
 from backends.errors import NotFound
@@ -43,12 +43,12 @@ def path_of(name: str) -> str:
 
 def action_compiler(
     action: str, timeout: float | None = None
-) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
+) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
     """Returns a function that compiles a command such as ``docker stop`` into one ``POST /containers/NAME/ACTION`` per
     container.
     """
 
-    async def compile(request: ManyNamed, recorder: Recorder, env: CommandEnvironment) -> None:
+    async def compile(request: MultiTargetRequest, recorder: Recorder, env: CommandEnvironment) -> None:
         flag_values = {flag: str(values[-1]) for flag, values in request.options.parsed(request.flags).items()}
         if {"timeout", "time"} <= flag_values.keys():
             raise refuse("conflicting options: cannot specify both --timeout and --time", "time", "leave it out")

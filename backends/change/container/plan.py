@@ -23,7 +23,7 @@ from backends.change.predict.summary import lost_volumes
 from backends.change.predict.tasks import will_restart
 from backends.change.predict.volumes import is_generated
 from backends.change.pruning import matcher
-from backends.change.request import ManyNamed
+from backends.change.request import MultiTargetRequest
 from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled
 from backends.model import RUNNING, Container, Snapshot
@@ -57,7 +57,7 @@ def _task_notes(targets: Sequence[Container], effect: str, snapshot: Snapshot) -
 
 def action_planner(
     verb: str, effect: str, task_effect: str = "", needs_running: bool | None = None
-) -> Callable[[ManyNamed, Snapshot, Compiled | None], PlanSummary]:
+) -> Callable[[MultiTargetRequest, Snapshot, Compiled | None], PlanSummary]:
     """Returns a function that builds the plan for a command such as ``docker stop``, which does the same to each
     container.
 
@@ -65,7 +65,7 @@ def action_planner(
     task. Containers whose state does not match ``needs_running`` are reported as unchanged.
     """
 
-    def plan(request: ManyNamed, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    def plan(request: MultiTargetRequest, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
         targets = containers(request.names, snapshot)
         others = [one for one in targets if not one.service_id]
         lines = [*_task_notes(targets, task_effect, snapshot)] if task_effect else []
@@ -191,7 +191,9 @@ def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot
     return Undo(ContainerUpdate(names=request.names, options=options))
 
 
-def undo_by(opposite: type[ManyNamed], note: str = "") -> Callable[[ManyNamed, Compiled, Snapshot], Undo]:
+def undo_by(
+    opposite: type[MultiTargetRequest], note: str = ""
+) -> Callable[[MultiTargetRequest, Compiled, Snapshot], Undo]:
     """Returns an undo function that runs the ``opposite`` command on the same containers, such as ``start`` after
     ``stop``.
     """

@@ -10,7 +10,7 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import DETACH_KEYS, KERNEL_MEMORY, Flag, FlagTable, OptionSet, Section, Source
 from backends.change.pruning import Prune
-from backends.change.request import ManyNamed, OneNamed
+from backends.change.request import MultiTargetRequest, SingleTargetRequest
 from backends.model import Kind
 
 _basic = partial(Flag, section=Section.BASIC)
@@ -28,7 +28,7 @@ _STOPPING = FlagTable(
 )
 
 
-class ContainerStart(ManyNamed):
+class ContainerStart(MultiTargetRequest):
     """``docker start CONTAINER…``. The containers always start in the background; ``--attach`` is ignored."""
 
     flags = FlagTable(
@@ -44,37 +44,37 @@ class ContainerStart(ManyNamed):
     )
 
 
-class ContainerStop(ManyNamed):
+class ContainerStop(MultiTargetRequest):
     """``docker stop CONTAINER…``."""
 
     flags = _STOPPING
 
 
-class ContainerRestart(ManyNamed):
+class ContainerRestart(MultiTargetRequest):
     """``docker restart CONTAINER…``."""
 
     flags = _STOPPING
 
 
-class ContainerKill(ManyNamed):
+class ContainerKill(MultiTargetRequest):
     """``docker kill CONTAINER…``."""
 
     flags = FlagTable((_SIGNAL,))
 
 
-class ContainerPause(ManyNamed):
+class ContainerPause(MultiTargetRequest):
     """``docker pause CONTAINER…``."""
 
 
-class ContainerUnpause(ManyNamed):
+class ContainerUnpause(MultiTargetRequest):
     """``docker unpause CONTAINER…``."""
 
 
-class ContainerWait(ManyNamed):
+class ContainerWait(MultiTargetRequest):
     """``docker wait CONTAINER…``."""
 
 
-class ContainerRemove(ManyNamed):
+class ContainerRemove(MultiTargetRequest):
     """``docker rm CONTAINER…``."""
 
     flags = FlagTable(
@@ -87,7 +87,7 @@ class ContainerRemove(ManyNamed):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ContainerRename(OneNamed):
+class ContainerRename(SingleTargetRequest):
     """``docker rename CONTAINER NEW_NAME``."""
 
     argument_fields = ("name", "new_name")
@@ -100,7 +100,7 @@ class ContainerRename(OneNamed):
         return cls(name=arguments[0], new_name=arguments[1], options=options)
 
 
-class ContainerUpdate(ManyNamed):
+class ContainerUpdate(MultiTargetRequest):
     """``docker update CONTAINER…``."""
 
     flags = FlagTable(

@@ -15,7 +15,7 @@ from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Sourc
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_data_name, find, not_found
 from backends.change.plan_summary import PlanSummary, Undo
-from backends.change.request import ManyNamed, Request
+from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
 from backends.change.verb import CheckContext, Verb
@@ -81,7 +81,7 @@ class ConfigCreate(DataCreate):
     flags = FlagTable(_flags("Config"))
 
 
-class DataRemove(ManyNamed):
+class DataRemove(MultiTargetRequest):
     """Base class for requests that remove secrets or configs."""
 
     noun: ClassVar[str] = ""

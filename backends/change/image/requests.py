@@ -15,7 +15,7 @@ from backends.change.cli.numbers import parse_duration
 from backends.change.cli.platforms import platform_json
 from backends.change.image.removal import uses_containerd
 from backends.change.pruning import PRUNE, Prune, PruneFilter, parse_until, prune_query
-from backends.change.request import ManyNamed, OneNamed, Request
+from backends.change.request import MultiTargetRequest, Request, SingleTargetRequest
 from backends.change.steps import Recorder, image_segments, query
 from backends.model import Kind, Snapshot
 
@@ -23,7 +23,7 @@ from backends.model import Kind, Snapshot
 _PRUNE_TIMEOUT = 600.0
 
 
-class ImagePull(OneNamed):
+class ImagePull(SingleTargetRequest):
     """``docker image pull NAME``."""
 
     flags = FlagTable(
@@ -42,7 +42,7 @@ class ImagePull(OneNamed):
     )
 
 
-class ImageRemove(ManyNamed):
+class ImageRemove(MultiTargetRequest):
     """``docker image rm IMAGE…``."""
 
     flags = FlagTable(

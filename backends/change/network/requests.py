@@ -8,7 +8,7 @@ from functools import partial
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section, Source
 from backends.change.pruning import Prune
-from backends.change.request import ManyNamed, OneNamed, Request
+from backends.change.request import MultiTargetRequest, Request, SingleTargetRequest
 from backends.model import Kind
 
 _address = partial(Flag, section=Section.ADDRESSES)
@@ -17,7 +17,7 @@ _basic = partial(Flag, section=Section.BASIC)
 _options = partial(Flag, section=Section.OPTIONS, repeatable=True)
 
 
-class NetworkCreate(OneNamed):
+class NetworkCreate(SingleTargetRequest):
     """``docker network create NETWORK``."""
 
     flags = FlagTable(
@@ -100,7 +100,7 @@ class NetworkDisconnect(_Membership):
     )
 
 
-class NetworkRemove(ManyNamed):
+class NetworkRemove(MultiTargetRequest):
     """``docker network rm NETWORK…``."""
 
     flags = FlagTable(

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.node.requests import NodeUpdate
-from backends.change.request import ManyNamed
+from backends.change.request import MultiTargetRequest
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Recorder, name_segment
 
@@ -33,7 +33,7 @@ async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironmen
     await _edit_nodes((request.name,), edit, recorder)
 
 
-def set_role(role: str) -> Callable[[ManyNamed, Recorder, CommandEnvironment], Awaitable[None]]:
+def set_role(role: str) -> Callable[[MultiTargetRequest, Recorder, CommandEnvironment], Awaitable[None]]:
     """Returns the function that records the API calls for ``node promote`` (role ``manager``) or ``node demote``
     (``worker``).
     """

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section
-from backends.change.request import ManyNamed, OneNamed
+from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
 
-class NodeUpdate(OneNamed):
+class NodeUpdate(SingleTargetRequest):
     """``docker node update NODE``."""
 
     flags = FlagTable(
@@ -28,15 +28,15 @@ class NodeUpdate(OneNamed):
     )
 
 
-class NodePromote(ManyNamed):
+class NodePromote(MultiTargetRequest):
     """``docker node promote NODE…``."""
 
 
-class NodeDemote(ManyNamed):
+class NodeDemote(MultiTargetRequest):
     """``docker node demote NODE…``."""
 
 
-class NodeRemove(ManyNamed):
+class NodeRemove(MultiTargetRequest):
     """``docker node rm NODE…``."""
 
     flags = FlagTable((Flag("force", types.BOOL, "Force remove a node from the swarm", Section.SENDING, short="f"),))

@@ -10,7 +10,7 @@ from backends.api import Json
 from backends.model import RolloutConfig
 
 
-class Danger(IntEnum):
+class RiskLevel(IntEnum):
     """Risk level of a change, which decides how it is confirmed."""
 
     NONE = 0
@@ -113,20 +113,22 @@ class PredictedEffect:
     """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
 
     @property
-    def danger(self) -> Danger:
+    def danger(self) -> RiskLevel:
         if self.action is Action.REMOVE:
             if self.kind == "task":  # an entry of the task history; its volumes are effects of their own
-                return Danger.NONE
-            return Danger.STOPS if self.recoverable else Danger.LOSES
+                return RiskLevel.NONE
+            return RiskLevel.STOPS if self.recoverable else RiskLevel.LOSES
         if self.action is Action.STOP and self.kind == "service":
-            return Danger.LOSES
+            return RiskLevel.LOSES
         if self.action is Action.ABANDON:
-            return Danger.LOSES if self.certain else Danger.STOPS
+            return RiskLevel.LOSES if self.certain else RiskLevel.STOPS
         if self.action is Action.UNKNOWN:
-            return Danger.STOPS if self.kind == "volume" else Danger.LOSES
+            return RiskLevel.STOPS if self.kind == "volume" else RiskLevel.LOSES
         if self.action is Action.CHANGE:
-            return Danger.STOPS if "EncryptionConfig.AutoLockManagers" in self.fields else Danger.NONE
-        return Danger.LOSES if self.action in _LOSING else Danger.NONE if self.action in _ADDING else Danger.STOPS
+            return RiskLevel.STOPS if "EncryptionConfig.AutoLockManagers" in self.fields else RiskLevel.NONE
+        return (
+            RiskLevel.LOSES if self.action in _LOSING else RiskLevel.NONE if self.action in _ADDING else RiskLevel.STOPS
+        )
 
     @property
     def starts_task(self) -> bool:
@@ -167,9 +169,9 @@ _ADDING = frozenset(
 )
 
 
-def danger_of(effects: Iterable[PredictedEffect]) -> Danger:
+def danger_of(effects: Iterable[PredictedEffect]) -> RiskLevel:
     """Returns the highest risk level among the effects."""
-    return max((effect.danger for effect in effects), default=Danger.NONE)
+    return max((effect.danger for effect in effects), default=RiskLevel.NONE)
 
 
 def changed_fields(before: Json, after: Json, prefix: str = "") -> tuple[str, ...]:

@@ -25,7 +25,7 @@ from backends.model import Kind, Network, Node, Service
 from backends.model.container import TASK_LABEL
 
 #: The API calls whose effects can be predicted, by their first and last path segments; ``remove`` is a DELETE.
-_ACTS = {
+_WRITE_ACTIONS = {
     **dict.fromkeys(("services", "secrets", "configs"), ("create", "update", "remove")),
     "containers": (
         *("create", "start", "stop", "restart", "kill", "pause"),
@@ -106,7 +106,7 @@ class _Predictor:
         path = step.parsed
         collection, name, act, params = path.collection, path.name, path.action, path.params
         body = as_object(step.body)
-        match collection if act in _ACTS.get(collection, ()) else "":
+        match collection if act in _WRITE_ACTIONS.get(collection, ()) else "":
             case "services":
                 effects = await self._service(act, name, params, body)
             case "containers":

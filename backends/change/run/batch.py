@@ -15,7 +15,7 @@ from backends.change.predict.writes import predicted
 from backends.change.request import Request, RequestSequence
 from backends.change.run.bound import Bound
 from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
-from backends.change.run.journal import Ending
+from backends.change.run.journal import ChangeStatus
 from backends.change.run.report import ChangeResult
 from backends.change.run.unfinished import Operation
 from backends.change.steps import Compiled, awaited_id
@@ -70,7 +70,7 @@ class Batch:
                 created_ids.update(zip((awaited_id(request.noun, request.name),), result.outcome.ids, strict=False))
         return tuple(results)
 
-    def record_unsent(self, ending: Ending) -> None:
+    def record_unsent(self, ending: ChangeStatus) -> None:
         """Records in the journal that the changes were not sent. Raises ``OSError``."""
         for changer, prepared in self.parts:
             changer.record_unsent(prepared, ending)

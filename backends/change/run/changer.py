@@ -36,7 +36,7 @@ from backends.change.run.bound import (
     removed_message,
     stale_target_message,
 )
-from backends.change.run.journal import Ending, Journal, JournalEntry, cluster_ids, new_entry
+from backends.change.run.journal import ChangeStatus, Journal, JournalEntry, cluster_ids, new_entry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.progress import pull
@@ -510,7 +510,7 @@ class Changer:
         finally:
             unsubscribe()
 
-    def record_unsent(self, prepared: Prepared, ending: Ending) -> None:
+    def record_unsent(self, prepared: Prepared, ending: ChangeStatus) -> None:
         """Journals a change that was cancelled or only planned. Raises ``OSError``."""
         self.journal.append(prepared.entry.ended(ending, "Nothing was sent."))
 

@@ -41,7 +41,7 @@ UnwritableHandler = Callable[[OSError], Awaitable[bool]]
 """Callback that asks the user whether to send a change that cannot be written to the journal."""
 
 
-class Ending(StrEnum):
+class ChangeStatus(StrEnum):
     """State of a change in the journal."""
 
     SENT = "sent"
@@ -75,7 +75,7 @@ class JournalEntry:
     line: str
     """The equivalent docker command."""
     outcome: str
-    """State of the change: an ``Ending`` value, or any other string if another version of dnet-tui wrote the entry."""
+    """A ``ChangeStatus`` value, or any other string if another version of dnet-tui wrote the entry."""
     detail: str = ""
     """The outcome's message."""
     id: str = ""
@@ -127,7 +127,7 @@ def new_entry(request: Request, context: str, now: float, snapshot: Snapshot | N
     """Returns the redacted entry for a change that is about to be sent. ``snapshot`` identifies the target engine."""
     swarm, engine = cluster_ids(snapshot) if snapshot is not None else ("", "")
     line = redacted_line(request)
-    return JournalEntry(now, context, line, Ending.SENT.value, id=uuid4().hex[:12], swarm=swarm, engine=engine)
+    return JournalEntry(now, context, line, ChangeStatus.SENT.value, id=uuid4().hex[:12], swarm=swarm, engine=engine)
 
 
 def cluster_ids(snapshot: Snapshot) -> tuple[str, str]:

@@ -15,14 +15,14 @@ from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.line import parse_line
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.request import Request
+from backends.change.run.atomic import AtomicBatch, Part, apply_concurrently, refused, wait_for_network_removal
 from backends.change.run.batch import merge_plans
 from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
 from backends.change.run.identity import digest, fingerprint, inspected_identity
-from backends.change.run.journal import Ending
+from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.recording import step_of
 from backends.change.run.report import ChangeResult
-from backends.change.run.together import AllOrNone, Part, apply_concurrently, refused, wait_for_network_removal
 from backends.change.run.unfinished import (
     ChangeRecord,
     InUse,
@@ -301,7 +301,7 @@ def _in_folder(env: CommandEnvironment, folder: str) -> CommandEnvironment:
     return replace(env, folder=folder, read_file=lambda path: env.read_file(str(Path(folder, path))))
 
 
-async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering | tuple[FlagError, ...]:
+async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan | tuple[FlagError, ...]:
     """Plans how to finish or undo an interrupted change. Read-only.
 
     If a command cannot be planned yet because it depends on earlier ones, it is still shown, and is planned again just
@@ -334,11 +334,11 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> Recovering |
         command=" && ".join(command.line for command in commands),
         findings=tuple(finding for finding in whole.plan.findings if finding.severity is not Severity.ERROR),
     )
-    return Recovering(parts, replace(whole, plan=plan), changer, tuple(zip(commands, planned, strict=True)))
+    return RecoveryPlan(parts, replace(whole, plan=plan), changer, tuple(zip(commands, planned, strict=True)))
 
 
 @dataclass(frozen=True, slots=True)
-class Recovering(AllOrNone):
+class RecoveryPlan(AtomicBatch):
     """The plan to finish or undo an interrupted change. Finishing stops at the first failure; undoing continues, to
     restore as much as possible.
     """
@@ -365,7 +365,7 @@ class Recovering(AllOrNone):
         skipped = [step.what for step in change.record.steps if _replaced(step) and not recovery.undo]
         if impossible := change.commands(undo=recovery.undo)[1] + skipped:
             message += f", except: {listing(impossible, 8)}"
-        return ChangeResult(Ending.DONE, message, Outcome(recovery, OutcomeState.DONE, message), seconds)
+        return ChangeResult(ChangeStatus.DONE, message, Outcome(recovery, OutcomeState.DONE, message), seconds)
 
     async def _send_all(
         self, operation: Operation, recovery: Recovery, on_progress: ProgressCallback, on_accepted: AcceptedCallback

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from backends.change.request import Request
-from backends.change.run.journal import Ending
+from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.watch import is_watched
 from backends.change.service.convergence import Convergence, ConvergenceState
@@ -20,7 +20,7 @@ from backends.state.wording import listing, plural
 class ChangeResult:
     """The result of a change: the engine's response and what was observed afterwards."""
 
-    ending: Ending
+    ending: ChangeStatus
     message: str
     """Text for the user, without a trailing period on success: ``webapp1 scaled from 3 to 5 in 4 s``."""
     outcome: Outcome
@@ -39,7 +39,7 @@ class ChangeResult:
     @property
     def ok(self) -> bool:
         """True if the change has converged or continues in the background."""
-        return self.ending in (Ending.DONE, Ending.ACCEPTED)
+        return self.ending in (ChangeStatus.DONE, ChangeStatus.ACCEPTED)
 
 
 _BAD = (
@@ -56,23 +56,23 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
         message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
-        return ChangeResult(Ending(outcome.state.value), message, outcome, hint=outcome.hint)
+        return ChangeResult(ChangeStatus(outcome.state.value), message, outcome, hint=outcome.hint)
     bad = next((status for status in statuses if status.progress in _BAD), None)
     seconds = max((status.took for status in statuses), default=0.0)
     if bad is not None:
         done_for = bad.progress in (ConvergenceState.ROLLED_BACK, ConvergenceState.GONE, ConvergenceState.OVERWRITTEN)
         rolled = done_for or not any(map(_restarts, compiled.targets))
         hint = "" if rolled else "docker service rollback undoes it."
-        return ChangeResult(Ending.FAILING, bad.message, outcome, seconds, bad.hint or hint)
+        return ChangeResult(ChangeStatus.FAILING, bad.message, outcome, seconds, bad.hint or hint)
     lost = next((status for status in statuses if status.progress is ConvergenceState.LOST), None)
     if lost is not None:
         message = f"{name} {done_text(compiled)}. {lost.message}"
         return ChangeResult(
-            Ending.UNKNOWN, message, outcome, seconds, "It continues in the background; check again later."
+            ChangeStatus.UNKNOWN, message, outcome, seconds, "It continues in the background; check again later."
         )
     if is_watched(compiled.request) and (not statuses or any(not status.progress.ended for status in statuses)):
         return ChangeResult(
-            Ending.ACCEPTED, f"{name} {done_text(compiled)}; it continues in the background", outcome, seconds
+            ChangeStatus.ACCEPTED, f"{name} {done_text(compiled)}; it continues in the background", outcome, seconds
         )
     took = f" in {_seconds(seconds)}" if statuses and (compiled.writes or not compiled.unchanged) else ""
     completed = sum(standing.completed for standing in statuses)
@@ -81,8 +81,8 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     if missing := [effect.name for effect in compiled.effects if effect.missing]:
         rest = listing([subject_name for subject_name in compiled.request.subjects if subject_name not in missing])
         message = f"{rest} {done_text(compiled)}; " if rest else ""
-        return ChangeResult(Ending.DONE, f"{message}{listing(missing)} did not exist", outcome, seconds)
-    return ChangeResult(Ending.DONE, f"{name} {done_text(compiled)}{took}", outcome, seconds)
+        return ChangeResult(ChangeStatus.DONE, f"{message}{listing(missing)} did not exist", outcome, seconds)
+    return ChangeResult(ChangeStatus.DONE, f"{name} {done_text(compiled)}{took}", outcome, seconds)
 
 
 def _restarts(target: SpecChange) -> bool:

@@ -11,7 +11,7 @@ from typing import Protocol
 from backends.api import Json
 from backends.change.request import Request
 from backends.change.run.engine_errors import explain_error
-from backends.change.run.journal import Ending, Journal, JournalEntry
+from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState, id_of
 from backends.change.run.settle import Reconnect, inconclusive_reason, poll_for_effect, recover_response, service_exists
 from backends.change.run.watch import is_watched
@@ -92,10 +92,10 @@ async def send(
             raise ReadOnly(readonly)
         return await sender.send()
     await journal.record_start(entry)
-    ended = entry.ended(Ending.UNKNOWN, "Interrupted while it was being sent.")
+    ended = entry.ended(ChangeStatus.UNKNOWN, "Interrupted while it was being sent.")
     try:
         if readonly:
-            ended = entry.ended(Ending.REFUSED, "Refused: the session is read-only.")
+            ended = entry.ended(ChangeStatus.REFUSED, "Refused: the session is read-only.")
             raise ReadOnly(readonly)
         outcome = await sender.send()
         ended = with_outcome(_with_new_objects(entry, outcome), outcome).ended(_ending(outcome), outcome.message)
@@ -129,10 +129,10 @@ def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
     return replace(entry, objects=entry.objects or tuple(f"{kind}/{id}" for kind, id in created))
 
 
-def _ending(outcome: Outcome) -> Ending:
+def _ending(outcome: Outcome) -> ChangeStatus:
     if outcome.state is OutcomeState.DONE:
-        return Ending.ACCEPTED if is_watched(outcome.request) else Ending.DONE
-    return Ending(outcome.state.value)
+        return ChangeStatus.ACCEPTED if is_watched(outcome.request) else ChangeStatus.DONE
+    return ChangeStatus(outcome.state.value)
 
 
 async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock) -> Outcome:

@@ -13,7 +13,7 @@ HURRY_AFTER, LIMIT = 30.0, 60.0
 
 
 @dataclass(eq=False, slots=True)
-class Running:
+class RunningChange:
     """A multi-step change in progress."""
 
     title: str
@@ -25,7 +25,7 @@ class Running:
     """True once a termination signal has been received, so the user will not see the result."""
 
 
-running: set[Running] = set()
+running: set[RunningChange] = set()
 
 
 def has_records(state: Path) -> bool:

@@ -20,7 +20,7 @@ import msgspec
 from backends import folders
 from backends.change.run.journal import Journal, cluster_ids
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.shutdown import FOLDER, Running, running
+from backends.change.run.shutdown import FOLDER, RunningChange, running
 from backends.model import Snapshot
 
 FORMAT = 1
@@ -183,7 +183,7 @@ class Operation:
         self.resumed = resumes is not None
         self._path = folder / f"{record.id}.json" if folder is not None else None
         self._descriptor: int | None = None
-        self.running = Running(record.title)
+        self.running = RunningChange(record.title)
         self.keep = self.resumed
         """True to keep the record of a half-done change even after a normal exit."""
 

@@ -8,7 +8,7 @@ from typing import Self
 from backends.change.cli.flag_error import BadValue, refuse
 from backends.change.cli.flags import DETACH, QUIET, FlagTable, OptionSet
 from backends.change.cli.numbers import parse_uint
-from backends.change.request import FromImage, ManyNamed, OneNamed, Request
+from backends.change.request import FromImage, MultiTargetRequest, Request, SingleTargetRequest
 from backends.change.service.flags import CREATE, UPDATE
 
 
@@ -18,19 +18,19 @@ class ServiceCreate(FromImage):
     flags = CREATE
 
 
-class ServiceUpdate(OneNamed):
+class ServiceUpdate(SingleTargetRequest):
     """``docker service update SERVICE``."""
 
     flags = UPDATE
 
 
-class ServiceRollback(OneNamed):
+class ServiceRollback(SingleTargetRequest):
     """``docker service rollback SERVICE``."""
 
     flags = FlagTable((DETACH, QUIET))
 
 
-class ServiceRemove(ManyNamed):
+class ServiceRemove(MultiTargetRequest):
     """``docker service rm SERVICE…``."""
 
 

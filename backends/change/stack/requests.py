@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import QUIET, Flag, FlagTable, Section, Source
-from backends.change.request import ManyNamed, OneNamed
+from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
 
 def _detach(help: str) -> Flag:
     return Flag("detach", types.BOOL, help, Section.SENDING, short="d")
 
 
-class StackDeploy(OneNamed):
+class StackDeploy(SingleTargetRequest):
     """``docker stack deploy -c FILE STACK``."""
 
     flags = FlagTable(
@@ -47,7 +47,7 @@ class StackDeploy(OneNamed):
     )
 
 
-class StackRemove(ManyNamed):
+class StackRemove(MultiTargetRequest):
     """``docker stack rm STACK…``."""
 
     flags = FlagTable((_detach("Do not wait for stack removal"),))

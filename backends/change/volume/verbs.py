@@ -17,7 +17,7 @@ from backends.change.image.removal import container_users
 from backends.change.names import find_volume, node_of, not_found
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, complete, delete_each, matcher, prunes
-from backends.change.request import ManyNamed, Request
+from backends.change.request import MultiTargetRequest, Request
 from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
 from backends.change.verb import CheckContext, Verb
@@ -58,7 +58,7 @@ class VolumeCreate(Request):
         return self.arguments
 
 
-class VolumeRemove(ManyNamed):
+class VolumeRemove(MultiTargetRequest):
     """``docker volume rm VOLUME…``."""
 
     flags = FlagTable(

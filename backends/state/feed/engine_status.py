@@ -5,8 +5,8 @@ from __future__ import annotations
 from backends.errors import WrongEngine
 from backends.model import ClockOffset, EngineInfo, Kind
 from backends.state.event_times import choose_offset
-from backends.state.feed.agenda import Agenda
 from backends.state.feed.clock import Clock
+from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.inputs import ClockChanged, ClockMeasured, Dirty, EngineInfoReceived, Input, ManagerProblem
 from backends.state.manager_problems import plain_error, why_no_manager
 from backends.state.store import Store
@@ -29,13 +29,13 @@ _STATES_WITHOUT_NODE_ID = {
 
 
 class EngineStatus:
-    """Tracks an engine's clock offset, node ID and swarm role, and adapts its query schedule (``Agenda``) to them."""
+    """Tracks an engine's clock offset, node ID and swarm role, and adapts its ``QuerySchedule`` to them."""
 
     def __init__(
-        self, store: Store, agenda: Agenda, clock: Clock, *, primary: bool, expected_node_id: str = ""
+        self, store: Store, schedule: QuerySchedule, clock: Clock, *, primary: bool, expected_node_id: str = ""
     ) -> None:
         """``expected_node_id`` is the swarm node that this engine must belong to; if empty, any node is accepted."""
-        self._store, self._agenda, self._clock, self._primary = store, agenda, clock, primary
+        self._store, self._schedule, self._clock, self._primary = store, schedule, clock, primary
         self._expected_node_id = expected_node_id
         self._offset: float | None = None
         self._measured_offset: ClockOffset | None = None
@@ -71,7 +71,7 @@ class EngineStatus:
         self._offset = offset
         if back:
             self._store.apply([ClockChanged(self.engine_time() - _STEP, self.node_id, self._primary)])
-            self._agenda.relist(self._clock.monotonic())
+            self._schedule.relist(self._clock.monotonic())
 
     # -- its role in the swarm --------------------------------------------------------------------------
 
@@ -98,11 +98,11 @@ class EngineStatus:
         may_be_stopping = self.may_be_stopping(info)
         self.problem = STOPPING if may_be_stopping else ""
         if may_be_stopping:
-            self._agenda.manager = False
+            self._schedule.manager = False
             again = [Dirty(Kind.ENGINE, "whole")]
-            self._agenda.mark(again, self._store.snapshot, self._clock.monotonic())
+            self._schedule.mark(again, self._store.snapshot, self._clock.monotonic())
             return []
-        self.node_id = self._agenda.node_id = info.swarm.node_id
+        self.node_id = self._schedule.node_id = info.swarm.node_id
         inputs: list[Input] = [EngineInfoReceived(info, self.engine_time(), self._primary), *self._role(info)]
         if info.clock is not None:
             self._measured_offset = choose_offset(self._measured_offset, info.clock)
@@ -165,15 +165,15 @@ class EngineStatus:
         membership = info.swarm
         manager = membership.control_available and membership.state == "active"
         if membership.state in ("", "inactive"):
-            self._agenda.left_swarm()
-        self._agenda.manager = manager
+            self._schedule.left_swarm()
+        self._schedule.manager = manager
         if not self._primary:
             return []
         if manager and membership.error:
-            self._agenda.swarm_unavailable = True
+            self._schedule.swarm_unavailable = True
             return [ManagerProblem(plain_error(membership.error))]
         if manager:
             # No error does not yet prove recovery: while the swarm is unavailable, the pending query decides.
-            return [] if self._agenda.swarm_unavailable else [ManagerProblem("")]
-        self._agenda.swarm_unavailable = False
+            return [] if self._schedule.swarm_unavailable else [ManagerProblem("")]
+        self._schedule.swarm_unavailable = False
         return [ManagerProblem(why_no_manager(info))]

@@ -9,15 +9,15 @@ from collections.abc import Callable, Coroutine
 
 from msgspec.structs import replace
 
-from backends.api import Budget, Engine, Interest
+from backends.api import Engine, Interest, RequestStats
 from backends.errors import BackendError, BadAddress, PermissionRefused, TimedOut, Unreachable, Unsupported, WrongEngine
 from backends.model import Kind, Link, LinkState
-from backends.state.feed.agenda import Agenda
 from backends.state.feed.clock import Clock, WakeableTimer
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.listening import EventListener
 from backends.state.feed.queries import EngineQuery
+from backends.state.feed.schedule import QuerySchedule
 from backends.state.feed.watchdog import EngineWatchdog, unresponsive_error
 from backends.state.fold.inputs import LinkChanged, StreamMark
 from backends.state.store import Store
@@ -57,16 +57,16 @@ class Feed:
         self._store, self._clock, self._rand = store, clock, rand
         self._node_id = "" if primary else node_id
         self._primary = primary
-        self.agenda = Agenda(primary=primary, engine_count=engine_count)
+        self.schedule = QuerySchedule(primary=primary, engine_count=engine_count)
         self._timer = WakeableTimer(clock)
         self._retry = WakeableTimer(clock)
-        self._status = EngineStatus(store, self.agenda, clock, primary=primary, expected_node_id=self._node_id)
-        self._fetcher = Fetcher(engine, store, self.agenda, clock, self._status)
+        self._status = EngineStatus(store, self.schedule, clock, primary=primary, expected_node_id=self._node_id)
+        self._fetcher = Fetcher(engine, store, self.schedule, clock, self._status)
         self._listener = EventListener(
-            engine, store, self.agenda, clock, self._status, self._timer.wake, self._publish_problem
+            engine, store, self.schedule, clock, self._status, self._timer.wake, self._publish_problem
         )
         self._watchdog = EngineWatchdog(
-            engine, clock, self._status, self._fetcher, self._publish_problem, lambda: self.agenda.background_interval
+            engine, clock, self._status, self._fetcher, self._publish_problem, lambda: self.schedule.background_interval
         )
         self._link = Link(endpoint=engine.endpoint, node_id=node_id, since=clock.time())
         self._main: asyncio.Task[None] | None = None
@@ -88,8 +88,8 @@ class Feed:
 
     def watch(self, interest: Interest) -> None:
         """Sets which data to keep up to date for the current screen."""
-        if interest != self.agenda.interest:
-            self.agenda.watch(interest)
+        if interest != self.schedule.interest:
+            self.schedule.watch(interest)
             self._timer.wake()
 
     def retry(self) -> None:
@@ -97,12 +97,12 @@ class Feed:
 
     def refresh(self) -> None:
         """Reloads everything on screen and retries a lost connection."""
-        self.agenda.refresh(self._clock.monotonic())
+        self.schedule.refresh(self._clock.monotonic())
         self._timer.wake()
         self._retry.wake()
 
     @property
-    def budget(self) -> Budget:
+    def budget(self) -> RequestStats:
         return self.engine.budget
 
     async def aclose(self) -> None:
@@ -154,8 +154,8 @@ class Feed:
         self._fetcher.reset()
         self._watchdog.reset()
         inputs = self._status.start_session(info, first=not self._has_connected)
-        self.agenda.on_sent(EngineQuery(Kind.ENGINE), self._clock.monotonic())
-        self.agenda.on_response(EngineQuery(Kind.ENGINE), self._clock.monotonic(), 0, 1)
+        self.schedule.on_sent(EngineQuery(Kind.ENGINE), self._clock.monotonic())
+        self.schedule.on_response(EngineQuery(Kind.ENGINE), self._clock.monotonic(), 0, 1)
         self.wrong_engine = None
         self._store.apply([*inputs, *self._on_connected()])
         self._has_connected, self._up_since = True, self._clock.monotonic()
@@ -202,9 +202,9 @@ class Feed:
         """Sends each query when due, in its own task, so that a hung query does not delay the others."""
         while True:
             now = self._clock.monotonic()
-            soonest, due = self.agenda.next(now, self._store.snapshot)
+            soonest, due = self.schedule.next(now, self._store.snapshot)
             for query in due:
-                self.agenda.on_sent(query, now)
+                self.schedule.on_sent(query, now)
                 self._spawn(self._run_query(query, broken))
             if not due:
                 await self._timer.wait(None if soonest is None else max(0.0, soonest - now))
@@ -224,7 +224,7 @@ class Feed:
         except Exception as error:
             _log.exception("querying %s for %s failed", self.engine.endpoint, query)
             self._fetcher.problem = f"Unexpected error: {error}"
-            self.agenda.on_failure(query, self._clock.monotonic())
+            self.schedule.on_failure(query, self._clock.monotonic())
             self._publish_problem()
         finally:
             self._timer.wake()
@@ -276,6 +276,6 @@ class Feed:
         if self._has_connected and self._lost_at is None:
             self._lost_at = self._status.fresh or now
             inputs.append(StreamMark(now, True, str(problem), self._node_id))
-            self.agenda.on_disconnected()
+            self.schedule.on_disconnected()
         self._link = link
         self._store.apply(inputs)

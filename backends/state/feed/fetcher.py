@@ -22,10 +22,10 @@ from backends.errors import (
     WrongEngine,
 )
 from backends.model import Container, Image, Kind, Network, Swarm, Value, Volume
-from backends.state.feed.agenda import Agenda
 from backends.state.feed.clock import YIELD_DELAY, Clock, clock_timeout
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.queries import EngineQuery
+from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.inputs import (
     LOCAL_KINDS,
     SWARM_KINDS,
@@ -59,8 +59,10 @@ _FOLD_BATCH_SIZE = 250
 class Fetcher:
     """Sends queries to one engine, applies the responses to the store, and records any failures."""
 
-    def __init__(self, engine: Engine, store: Store, agenda: Agenda, clock: Clock, status: EngineStatus) -> None:
-        self._engine, self._store, self._agenda, self._clock = engine, store, agenda, clock
+    def __init__(
+        self, engine: Engine, store: Store, schedule: QuerySchedule, clock: Clock, status: EngineStatus
+    ) -> None:
+        self._engine, self._store, self._schedule, self._clock = engine, store, schedule, clock
         self.status = status
         self._gate = asyncio.Semaphore(_MAX_SWARM_QUERIES)
         self._in_flight: list[float] = []
@@ -91,24 +93,24 @@ class Fetcher:
         except NoQuorum:
             self._record_swarm_problem(fetch, NO_LEADER)
         except NotManager:
-            self._agenda.manager = False
-            self._agenda.on_failure(fetch, self._clock.monotonic())
+            self._schedule.manager = False
+            self._schedule.on_failure(fetch, self._clock.monotonic())
             # The engine itself reports its new role, and whether that lasts.
-            self._agenda.mark([Dirty(Kind.ENGINE, "whole")], self._store.snapshot, self._clock.monotonic())
+            self._schedule.mark([Dirty(Kind.ENGINE, "whole")], self._store.snapshot, self._clock.monotonic())
         except (TimedOut, Unreachable, Disconnected, PermissionRefused) as error:
             return error
         except NotFound as error:
             if fetch.network:
                 # No endpoint is on this node, or the network was just removed, which its event reports.
-                self._agenda.on_response(fetch, self._clock.monotonic(), 0, 0)
+                self._schedule.on_response(fetch, self._clock.monotonic(), 0, 0)
                 return None
             if fetch.scope is None or not fetch.scope.services:
                 self._record_failure(fetch, error)
                 return None
             # The service of these tasks has been removed: the service listing will show that.
             now = self._clock.monotonic()
-            self._agenda.on_failure(fetch, now)
-            self._agenda.mark([Dirty(Kind.SERVICE, "whole")], self._store.snapshot, now)
+            self._schedule.on_failure(fetch, now)
+            self._schedule.mark([Dirty(Kind.SERVICE, "whole")], self._store.snapshot, now)
         except BackendError as error:
             _log.warning("%s: %s query failed: %s", self._engine.endpoint, fetch.kind.value, error.original)
             self._record_failure(fetch, error)
@@ -119,7 +121,7 @@ class Fetcher:
 
     def slow(self, since: float) -> None:
         """Records that the connection has been slow from ``since`` until now."""
-        self._agenda.slow_until = self._clock.monotonic() + _SLOW_FOR
+        self._schedule.slow_until = self._clock.monotonic() + _SLOW_FOR
         self._engine.report_slow(since)
 
     def on_unanswered(self, query: EngineQuery, error: BackendError) -> None:
@@ -127,11 +129,11 @@ class Fetcher:
 
         A swarm query that times out marks the swarm as unavailable. On a slow connection, the query is only retried.
         """
-        if self._clock.monotonic() < self._agenda.slow_until:
-            self._agenda.on_failure(query, self._clock.monotonic())
+        if self._clock.monotonic() < self._schedule.slow_until:
+            self._schedule.on_failure(query, self._clock.monotonic())
             return
         is_swarm_query = query.kind in SWARM_KINDS or query.kind in (Kind.SWARM, Kind.ENGINE)
-        if isinstance(error, TimedOut) and self._agenda.manager and is_swarm_query:
+        if isinstance(error, TimedOut) and self._schedule.manager and is_swarm_query:
             # Without a leader these queries hang, while the engine still serves local ones.
             self._record_swarm_problem(query, NO_RESPONSE)
         else:
@@ -141,11 +143,11 @@ class Fetcher:
         # The engine's message rarely says what was requested.
         problem = f"{_describe_query(query)} cannot be read: {str(error).rstrip('.')}."
         self._problem_of[query.kind] = self.problem = problem
-        self._agenda.on_failure(query, self._clock.monotonic())
+        self._schedule.on_failure(query, self._clock.monotonic())
 
     def _record_swarm_problem(self, query: EngineQuery, text: str) -> None:
-        self._agenda.swarm_unavailable = True
-        self._agenda.on_failure(query, self._clock.monotonic())
+        self._schedule.swarm_unavailable = True
+        self._schedule.on_failure(query, self._clock.monotonic())
         # A timeout is less informative than the error already reported.
         if text != NO_RESPONSE or not self._store.snapshot.manager_problem:
             self._store.apply([ManagerProblem(text)])
@@ -156,7 +158,7 @@ class Fetcher:
             return
         # All others may involve the managers.
         async with self._gate:
-            limit = _SWARM_TIMEOUT + self._agenda.size_of(query.kind) / _MIN_RATE
+            limit = _SWARM_TIMEOUT + self._schedule.size_of(query.kind) / _MIN_RATE
             try:
                 async with clock_timeout(self._clock, limit, lambda: self._engine.budget.transfer_seconds):
                     await self._send(query)
@@ -180,7 +182,7 @@ class Fetcher:
         finally:
             self._in_flight.remove(sent_at)
         self.status.mark_alive()
-        self._agenda.on_response(query, sent_at, 0, 1, self._clock.monotonic() - sent_at)
+        self._schedule.on_response(query, sent_at, 0, 1, self._clock.monotonic() - sent_at)
 
     async def _list(self, query: EngineQuery, at: float, sent_at: float, bytes_before: int | None) -> None:
         items = await self._engine.list(query.kind, query.filters)
@@ -188,11 +190,11 @@ class Fetcher:
         already_listed = query.kind in self._store.snapshot.listed
         if query.scope is None and self.status.first_at is not None and not already_listed:
             at = min(at, self.status.first_at)
-        authority = self._agenda.manager and not self._agenda.swarm_unavailable
+        authority = self._schedule.manager and not self._schedule.swarm_unavailable
         if query.kind is Kind.NETWORK and query.scope is None and authority and self._lost_swarm(items):
             # Without a leader, a manager silently omits the swarm's networks.
             await self._engine_info()
-            authority = self._agenda.manager and not self._agenda.swarm_unavailable
+            authority = self._schedule.manager and not self._schedule.swarm_unavailable
         size = self._bytes() - bytes_before if bytes_before is not None and len(self._in_flight) == 1 else 0
         node_id = self.status.node_id if query.kind in LOCAL_KINDS else ""
         took = self._clock.monotonic() - sent_at
@@ -200,19 +202,19 @@ class Fetcher:
             Listing(query.kind, self._with_node_id(items), at, node_id, query.scope, authority=authority)
         )
         now, snapshot = self._clock.monotonic(), self._store.snapshot
-        self._agenda.on_response(query, sent_at, size, len(items), took)
+        self._schedule.on_response(query, sent_at, size, len(items), took)
         if query.kind is Kind.SERVICE:
             if already_listed:
                 # A changed count means that the tasks changed.
-                self._agenda.tasks.mark_dirty((i for i in changed if i in snapshot.services), now)
-            self._agenda.tasks.forget(snapshot.services)
+                self._schedule.tasks.mark_dirty((i for i in changed if i in snapshot.services), now)
+            self._schedule.tasks.forget(snapshot.services)
         elif query.kind is Kind.TASK:
             tasks = snapshot.tasks
             services = frozenset(tasks[i].service_id for i in changed if i in tasks)
             if query.scope is None:
-                self._agenda.tasks.all_read(snapshot, sent_at)
+                self._schedule.tasks.all_read(snapshot, sent_at)
             else:
-                self._agenda.tasks.on_response(tuple(query.scope.services), size, services, now)
+                self._schedule.tasks.on_response(tuple(query.scope.services), size, services, now)
 
     async def _fold(self, listing: Listing) -> list[str]:
         """Merges a list of objects from the engine into the snapshot, and returns the IDs of those that changed.
@@ -225,7 +227,7 @@ class Fetcher:
         node_id = self.status.node_id
         for start, stop in pairwise((0, *range(_FOLD_BATCH_SIZE, count if batched else 0, _FOLD_BATCH_SIZE), None)):
             folded = self._store.apply([replace(listing, start=start, stop=stop)])
-            self._agenda.mark(folded.dirty, folded.snapshot, self._clock.monotonic())
+            self._schedule.mark(folded.dirty, folded.snapshot, self._clock.monotonic())
             changed += [key.id for key in folded.changes.keys if key.kind is kind]
             if stop is not None:
                 await self._clock.sleep(YIELD_DELAY)
@@ -257,17 +259,17 @@ class Fetcher:
         old = self.status.node_id
         folded = self._store.apply(self.status.on_info(info))
         now = self._clock.monotonic()
-        self._agenda.mark(folded.dirty, self._store.snapshot, now)
+        self._schedule.mark(folded.dirty, self._store.snapshot, now)
         if self.status.node_id != old:
             local = [Dirty(kind, "whole", "", self.status.node_id) for kind in LOCAL_KINDS]
-            self._agenda.mark(local, self._store.snapshot, now)
+            self._schedule.mark(local, self._store.snapshot, now)
 
     async def _swarm(self, at: float) -> None:
         swarm: Swarm = await self._engine.swarm()
         inputs: list[SwarmReceived | ManagerProblem] = [SwarmReceived(swarm, at)]
-        if self._agenda.swarm_unavailable:
-            self._agenda.swarm_unavailable = False
-            self._agenda.recovered(self._clock.monotonic())
+        if self._schedule.swarm_unavailable:
+            self._schedule.swarm_unavailable = False
+            self._schedule.recovered(self._clock.monotonic())
             inputs.append(ManagerProblem(""))
         self._store.apply(inputs)
 

@@ -12,9 +12,9 @@ from backends.api import Engine
 from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import Event, EventSource
 from backends.state.event_times import fix_removal_times
-from backends.state.feed.agenda import Agenda
 from backends.state.feed.clock import YIELD_DELAY, Clock, WakeableTimer
 from backends.state.feed.engine_status import PREFETCH_AGE, EngineStatus
+from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.inputs import EngineEvents, Gap
 from backends.state.store import Store, identity
 from backends.state.wording import duration
@@ -48,14 +48,14 @@ class EventListener:
         self,
         engine: Engine,
         store: Store,
-        agenda: Agenda,
+        schedule: QuerySchedule,
         clock: Clock,
         status: EngineStatus,
         on_dirty: Callable[[], None],
         on_problem: Callable[[], None],
     ) -> None:
         """``on_dirty`` is called when events make data stale, and ``on_problem`` when ``problem`` changes."""
-        self._engine, self._store, self._agenda, self._clock = engine, store, agenda, clock
+        self._engine, self._store, self._schedule, self._clock = engine, store, schedule, clock
         self._status, self._on_dirty, self._on_problem = status, on_dirty, on_problem
         self.problem = ""
         """Error message if the engine responds but its event stream does not work; otherwise empty."""
@@ -107,7 +107,7 @@ class EventListener:
             await self._clock.sleep(RETRY_DELAY)
 
     def _set_problem(self, problem: str) -> None:
-        self._agenda.no_events = bool(problem)
+        self._schedule.no_events = bool(problem)
         if problem != self.problem:
             self.problem = problem
             self._on_problem()
@@ -181,7 +181,7 @@ class EventListener:
             inputs.append(EngineEvents(events))
         folded = self._store.apply(inputs)
         if folded.dirty:
-            self._agenda.mark(folded.dirty, self._store.snapshot, self._clock.monotonic())
+            self._schedule.mark(folded.dirty, self._store.snapshot, self._clock.monotonic())
             self._on_dirty()
 
     def _remember(self, events: Sequence[Event]) -> float | None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, TypeVar, cast
 
-from backends.api import Budget, Cluster, ExecRequest
+from backends.api import Cluster, ExecRequest, RequestStats
 from backends.model import (
     STACK_LABEL,
     Attachment,
@@ -102,7 +102,7 @@ def swarm() -> Snapshot:
 
 class _Cluster:
     nodes = None
-    budget = Budget(requests=1234, bytes=3_100_000, by_path={"/services": 40, "/tasks": 2})
+    budget = RequestStats(requests=1234, bytes=3_100_000, by_path={"/services": 40, "/tasks": 2})
 
 
 @dataclass

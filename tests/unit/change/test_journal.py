@@ -19,7 +19,7 @@ from backends.change.line import parse_line, redacted_line
 from backends.change.plan import Plan, plan
 from backends.change.request import Request
 from backends.change.run.changer import Changer, Prepared
-from backends.change.run.journal import Ending, Journal, JournalEntry, new_entry
+from backends.change.run.journal import ChangeStatus, Journal, JournalEntry, new_entry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.steps import ApiCall
@@ -237,7 +237,7 @@ async def test_applied_change_is_journaled(tmp_path: Path) -> None:
     line = f"docker service create --name new --env 'KEY={HIDDEN}' nginx"
     assert (entry.time, entry.context, entry.line) == (1000.0, "prod", line)
     # the service was accepted; its convergence was not watched
-    assert (entry.outcome, entry.detail) == (Ending.ACCEPTED, "Done.")
+    assert (entry.outcome, entry.detail) == (ChangeStatus.ACCEPTED, "Done.")
 
 
 async def test_interrupted_change_is_journaled_as_unknown(tmp_path: Path) -> None:
@@ -318,10 +318,10 @@ async def test_unwritable_journal_can_be_skipped_on_confirmation(tmp_path: Path,
 def test_in_memory_journal_keeps_the_last_outcome() -> None:
     # GIVEN the demo's journal
     journal = Journal(None)
-    entry = JournalEntry(1.0, "demo", "docker network rm x", Ending.SENT, id="a")
+    entry = JournalEntry(1.0, "demo", "docker network rm x", ChangeStatus.SENT, id="a")
     # WHEN a change ends
     journal.append(entry)
-    journal.append(entry.ended(Ending.DONE, "x removed", 0.3))
+    journal.append(entry.ended(ChangeStatus.DONE, "x removed", 0.3))
     # THEN its last outcome counts
     assert [(e.outcome, e.detail, e.seconds) for e in journal.tail()] == [("done", "x removed", 0.3)]
     assert journal.path is None

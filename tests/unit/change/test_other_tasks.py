@@ -9,7 +9,7 @@ from msgspec.structs import replace as changed
 
 from backends.change.predict import tasks
 from backends.change.predict.capacity import contended, with_capacity
-from backends.change.predict.effects import Action, Danger, PredictedEffect, danger_of
+from backends.change.predict.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.predict.other_tasks import affected, unsettled
 from backends.change.predict.summary import warnings
 from backends.model import Mode, Resources, RolloutConfig, Service, ServiceNetwork, UpdateStatus
@@ -54,7 +54,7 @@ def test_a_label_may_stop_a_task_beside_a_pending_global_task() -> None:
 
 def test_a_task_larger_than_its_node_displaces_no_other() -> None:
     effects = _after(_swarm(_agent(9)), LABEL)
-    assert (_actions(effects), danger_of(effects)) == ({(Action.RENEW, "agent")}, Danger.NONE)
+    assert (_actions(effects), danger_of(effects)) == ({(Action.RENEW, "agent")}, RiskLevel.NONE)
 
 
 @pytest.mark.parametrize(("networks", "expected"), [((), False), ((ServiceNetwork(target="n-app"),), True)])

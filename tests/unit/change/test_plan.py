@@ -12,7 +12,7 @@ from msgspec.structs import replace as changed
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import render
 from backends.change.plan import ConfirmationLevel, plan, preview
-from backends.change.predict.effects import Danger
+from backends.change.predict.effects import RiskLevel
 from backends.model import UpdateStatus
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.support import StandIn, command_environment
@@ -22,40 +22,40 @@ from tests.unit.change.world import by_id, network, world
 @pytest.mark.parametrize(
     ("line", "danger"),
     [
-        ("service create --name new nginx", Danger.NONE),
-        ("service update --label-add a=b web", Danger.NONE),
-        ("service update --replicas 9 web", Danger.NONE),
-        ("service update --replicas 1 web", Danger.STOPS),
-        ("service update --env-add A=7 web", Danger.STOPS),
-        ("service update --force web", Danger.STOPS),
-        ("service update --rollback web", Danger.STOPS),
-        ("service rollback web", Danger.STOPS),
-        ("service scale web=3", Danger.NONE),
-        ("service scale web=1", Danger.STOPS),
-        ("service scale web=0", Danger.LOSES),
-        ("service update --replicas 0 web", Danger.LOSES),
-        ("service rm web", Danger.LOSES),
-        ("network create n", Danger.NONE),
-        ("network connect lonely box", Danger.NONE),
-        ("network disconnect blog box", Danger.STOPS),
-        ("network rm lonely", Danger.LOSES),
-        ("node update --availability active w1", Danger.NONE),
-        ("node update --label-add a=b w1", Danger.NONE),
-        ("node update --availability drain w2", Danger.STOPS),
-        ("node update --availability drain w1", Danger.LOSES),
-        ("node promote w1", Danger.STOPS),
-        ("node rm --force w2", Danger.LOSES),
-        ("swarm join-token worker", Danger.NONE),
-        ("swarm join-token --rotate worker", Danger.LOSES),
-        ("swarm update --task-history-limit 3", Danger.NONE),
-        ("swarm update --autolock", Danger.STOPS),
-        ("swarm ca --rotate", Danger.LOSES),
-        ("swarm leave --force", Danger.LOSES),
-        ("swarm init --force-new-cluster", Danger.LOSES),
-        ("secret rm db_pass", Danger.LOSES),
+        ("service create --name new nginx", RiskLevel.NONE),
+        ("service update --label-add a=b web", RiskLevel.NONE),
+        ("service update --replicas 9 web", RiskLevel.NONE),
+        ("service update --replicas 1 web", RiskLevel.STOPS),
+        ("service update --env-add A=7 web", RiskLevel.STOPS),
+        ("service update --force web", RiskLevel.STOPS),
+        ("service update --rollback web", RiskLevel.STOPS),
+        ("service rollback web", RiskLevel.STOPS),
+        ("service scale web=3", RiskLevel.NONE),
+        ("service scale web=1", RiskLevel.STOPS),
+        ("service scale web=0", RiskLevel.LOSES),
+        ("service update --replicas 0 web", RiskLevel.LOSES),
+        ("service rm web", RiskLevel.LOSES),
+        ("network create n", RiskLevel.NONE),
+        ("network connect lonely box", RiskLevel.NONE),
+        ("network disconnect blog box", RiskLevel.STOPS),
+        ("network rm lonely", RiskLevel.LOSES),
+        ("node update --availability active w1", RiskLevel.NONE),
+        ("node update --label-add a=b w1", RiskLevel.NONE),
+        ("node update --availability drain w2", RiskLevel.STOPS),
+        ("node update --availability drain w1", RiskLevel.LOSES),
+        ("node promote w1", RiskLevel.STOPS),
+        ("node rm --force w2", RiskLevel.LOSES),
+        ("swarm join-token worker", RiskLevel.NONE),
+        ("swarm join-token --rotate worker", RiskLevel.LOSES),
+        ("swarm update --task-history-limit 3", RiskLevel.NONE),
+        ("swarm update --autolock", RiskLevel.STOPS),
+        ("swarm ca --rotate", RiskLevel.LOSES),
+        ("swarm leave --force", RiskLevel.LOSES),
+        ("swarm init --force-new-cluster", RiskLevel.LOSES),
+        ("secret rm db_pass", RiskLevel.LOSES),
     ],
 )
-def test_each_change_has_its_danger_level(line: str, danger: Danger) -> None:
+def test_each_change_has_its_danger_level(line: str, danger: RiskLevel) -> None:
     # WHEN it is planned
     change_plan = planned(line)
     # THEN it has a danger level, a title and the equivalent command
@@ -75,7 +75,7 @@ def test_rollback_of_a_rollback_has_a_caution(state) -> None:
     change_plan = planned("service rollback web", snapshot)
     # THEN the plan warns that this reapplies the reverted change, and Cancel is the default
     assert "web is already rolled back: this reapplies the reverted change." in change_plan.cautions
-    assert change_plan.danger is Danger.LOSES
+    assert change_plan.danger is RiskLevel.LOSES
 
 
 def test_create_plan_lists_nodes_networks_and_ports() -> None:
@@ -184,7 +184,7 @@ def test_prune_lists_removed_and_kept_networks() -> None:
         ("DELETE", "/networks/n-broken"),
         ("DELETE", "/networks/n-idle"),
     ]
-    assert change_plan.danger is Danger.LOSES
+    assert change_plan.danger is RiskLevel.LOSES
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from msgspec.structs import replace as changed
 from backends.change.plan import ConfirmationLevel, preview
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
-from backends.change.predict.effects import Action, Danger, danger_of
+from backends.change.predict.effects import Action, RiskLevel, danger_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.predict.writes import predicted
@@ -73,8 +73,8 @@ def test_volumes_on_an_unreachable_node_come_from_spec_and_image() -> None:
     mounts = MountSpec(target="/scratch"), MountSpec(source="kept", target="/var/lib/mysql/")
     effects, _ = _removal_of_db(["/var/lib/mysql", "/var/log"], *mounts)
     assert [(v.name, v.path, v.node, v.danger) for v in lost_volumes(effects)] == [
-        ("", "/scratch", "w1", Danger.LOSES),
-        ("", "/var/log", "w1", Danger.LOSES),
+        ("", "/scratch", "w1", RiskLevel.LOSES),
+        ("", "/var/log", "w1", RiskLevel.LOSES),
     ]
 
 
@@ -93,7 +93,7 @@ def test_node_is_queried_unless_the_image_has_a_digest(image, queried) -> None:
 def test_unknown_write_counts_as_a_loss(path) -> None:
     compiled = Compiled(request_of("service rm db"), (ApiCall("POST", path),))
     (effect,) = asyncio.run(predicted(compiled, Inspector(world(), Manager(None)))).effects
-    assert (effect.action, effect.danger) == (Action.UNKNOWN, Danger.LOSES)
+    assert (effect.action, effect.danger) == (Action.UNKNOWN, RiskLevel.LOSES)
 
 
 def _scaled(count, wanted):
@@ -161,7 +161,7 @@ def test_a_start_from_zero_may_miss_its_data() -> None:
     db = snapshot.services["s-db"]
     effects = list(tasks.updated(changed(db, replicas=0), db, tasks.SpecUpdate({}, {}, {}, {}), snapshot))
     assert list(warnings(effects)) == ["db may start on another node, without the data in dbdata."]
-    assert danger_of(effects) is Danger.STOPS
+    assert danger_of(effects) is RiskLevel.STOPS
 
 
 class Node(Manager):
@@ -210,21 +210,21 @@ def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=
 @pytest.mark.parametrize(
     ("holders", "given", "warning", "danger"),
     [
-        ("", {}, "", Danger.NONE),
-        ("mgr w1 w2", {}, "", Danger.NONE),
-        ("w1", {"on": "w1"}, "", Danger.NONE),
-        ("w1", {"options": {"type": "nfs"}}, "", Danger.NONE),
-        ("w1", {"mode": {"Global": {}}}, "", Danger.NONE),
-        ("w1", {"mode": {"Replicated": {"Replicas": 0}}}, "", Danger.NONE),
-        ("w1", {}, f"{MAY_MISS}on w1:", Danger.STOPS),
-        ("w1", {"mode": {"ReplicatedJob": {"TotalCompletions": 1}}}, f"{MAY_MISS}on w1:", Danger.STOPS),
-        ("mgr w1 w2", {"tasks": [("w1", "running"), ("w2", "shutdown")]}, f"{MAY_MISS}in use on w1:", Danger.STOPS),
-        ("", {"tasks": [("w1", "shutdown")], "unreadable": "w1"}, f"{MAY_MISS}on w1:", Danger.STOPS),
-        ("w1", {"on": "w2"}, MISSES, Danger.LOSES),
-        ("w1", {"on": "w2", "mode": {"Global": {}}}, MISSES, Danger.LOSES),
-        ("w1", {"on": "w2", "unreadable": "w2"}, f"{MAY_MISS}on w1:", Danger.STOPS),
-        ("", {"unreadable": "w1 w2"}, "Unknown: w1 and w2 cannot be queried. If dbdata has data there", Danger.NONE),
-        ("", {"unreadable": "w1", "on": "w1"}, "", Danger.NONE),
+        ("", {}, "", RiskLevel.NONE),
+        ("mgr w1 w2", {}, "", RiskLevel.NONE),
+        ("w1", {"on": "w1"}, "", RiskLevel.NONE),
+        ("w1", {"options": {"type": "nfs"}}, "", RiskLevel.NONE),
+        ("w1", {"mode": {"Global": {}}}, "", RiskLevel.NONE),
+        ("w1", {"mode": {"Replicated": {"Replicas": 0}}}, "", RiskLevel.NONE),
+        ("w1", {}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        ("w1", {"mode": {"ReplicatedJob": {"TotalCompletions": 1}}}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        ("mgr w1 w2", {"tasks": [("w1", "running"), ("w2", "shutdown")]}, f"{MAY_MISS}in use on w1:", RiskLevel.STOPS),
+        ("", {"tasks": [("w1", "shutdown")], "unreadable": "w1"}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        ("w1", {"on": "w2"}, MISSES, RiskLevel.LOSES),
+        ("w1", {"on": "w2", "mode": {"Global": {}}}, MISSES, RiskLevel.LOSES),
+        ("w1", {"on": "w2", "unreadable": "w2"}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        ("", {"unreadable": "w1 w2"}, "Unknown: w1 and w2 cannot be queried. If dbdata has data there", RiskLevel.NONE),
+        ("", {"unreadable": "w1", "on": "w1"}, "", RiskLevel.NONE),
     ],
 )
 def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, warning, danger) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from backends.api import Budget, Cluster, ExecRequest, ExecSession, Filters, Interest, Json, LogBatch, LogOptions
+from backends.api import Cluster, ExecRequest, ExecSession, Filters, Interest, Json, LogBatch, LogOptions, RequestStats
 from backends.cluster import EngineCluster
 from backends.errors import Disconnected, NotManager, Unreachable
 from backends.model import (
@@ -197,8 +197,8 @@ class ScriptedEngine:
         return "1.41"
 
     @property
-    def budget(self) -> Budget:
-        return Budget(len(self.calls), self._bytes, {}, parts=self._parts)
+    def budget(self) -> RequestStats:
+        return RequestStats(len(self.calls), self._bytes, {}, parts=self._parts)
 
     async def _record(self, what: str, detail: Any = None) -> None:
         self.calls.append((self.clock.now, what, detail))

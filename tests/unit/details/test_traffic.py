@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.model import Container, Key, Kind, Network, PublishedPort, Service, ServiceNetwork, Snapshot, Task
-from backends.traffic.flow import Flow, ListeningPort, Party, Traffic, Via
+from backends.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Via
 from backends.traffic.unused import unused
 from tests.unit.tables.tables_world import hostile
 from tui.details.network.buses import buses, path
@@ -59,11 +59,11 @@ def shop() -> Snapshot:
 def flow(caller: str, called: str, now: int, network: str, port: int = 80, via: Via = Via.VIP) -> Flow:
     """Connections between services, or between tasks such as ``shop_web-1``; an address is outside."""
 
-    def party(name: str) -> Party:
+    def party(name: str) -> FlowEndpoint:
         if name[0].isdigit():
-            return Party(address=name)
+            return FlowEndpoint(address=name)
         kind = Kind.TASK if name[-1].isdigit() else Kind.SERVICE
-        return Party(key=Key(kind, name), name=name.replace("-", "."))
+        return FlowEndpoint(key=Key(kind, name), name=name.replace("-", "."))
 
     return Flow(
         caller=party(caller), called=party(called), port=port, now=now, recent=3 * now, network=network, via=via
@@ -205,8 +205,8 @@ def test_drawings_fit_whatever_the_names(size: tuple[int, int]) -> None:
     names = [one.key for one in snapshot.services.values()]
     flows = [
         Flow(
-            caller=Party(key=one, name="a\x1b[31m"),
-            called=Party(key=other, name="世界" * 30),
+            caller=FlowEndpoint(key=one, name="a\x1b[31m"),
+            called=FlowEndpoint(key=other, name="世界" * 30),
             port=1,
             network="\n網" * 9,
         )

@@ -10,7 +10,7 @@ from tests.unit.forms.support import keys, make, messages, type_in
 from tui.forms.data.next import Stored
 from tui.forms.drafts import draft_of
 from tui.forms.model import Form
-from tui.forms.spec import Gathered, Original
+from tui.forms.spec import FormData, Original
 from tui.text.span import plain
 
 HELD = {"File": {"Name": "/etc/app", "UID": "0", "GID": "0", "Mode": 292}, "ConfigID": "c", "ConfigName": "app"}
@@ -73,7 +73,7 @@ def test_next_version_shows_the_diff_and_updates_services() -> None:
     # GIVEN the edit of a config that one service uses
     form = make("config-next")
     values = {"CONFIG": ("app_v2",), "text": ("a\nb\nc\nd\n",), "service": ("web",)}
-    form.load(Gathered(original=Original("app", values, Stored("app", "", {"web": [HELD]}))))
+    form.load(FormData(original=Original("app", values, Stored("app", "", {"web": [HELD]}))))
     assert not form.touched
     # WHEN its third line is changed
     form.set("text", ("a\nb\nX\nd\n",))

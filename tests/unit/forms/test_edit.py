@@ -15,7 +15,7 @@ from tui.forms.draw import field_rows
 from tui.forms.merging import MergeRow, Side, merge_rows, merged
 from tui.forms.model import Form
 from tui.forms.service.edit import SPEC, StoredService, changed, key_of, original_of, specs, values_after
-from tui.forms.spec import Gathered
+from tui.forms.spec import FormData
 from tui.text.span import joined
 
 STORED: dict[str, Any] = {
@@ -46,7 +46,7 @@ def opened(spec: dict[str, Any] | None = None) -> Form:
     """The form of a service as it was read."""
     form = make(SPEC)
     stored = StoredService("s-web", "web", 31, copy.deepcopy(spec or STORED), {"n-app": "app"})
-    form.load(Gathered(original=original_of(stored)))
+    form.load(FormData(original=original_of(stored)))
     return form
 
 

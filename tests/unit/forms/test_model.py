@@ -18,7 +18,7 @@ from tests.unit.change.world import world
 from tests.unit.forms.support import keys, make, messages, suggested, type_in
 from tui.actions.line.paths import paths
 from tui.forms.draw import command_rows, field_rows, find_rows, section_rows
-from tui.forms.fields import ListSyntax, Shape, all_fields, groups_of
+from tui.forms.fields import InputType, ListSyntax, all_fields, groups_of
 from tui.forms.registry import FORMS, form
 from tui.forms.values import pasted_line, values_of
 from tui.text.fit import line_width
@@ -495,7 +495,7 @@ def test_hostile_values_validate_and_render_in_every_field(number: int) -> None:
         filled.go(name)
         validation = filled.validation
         # THEN it is validated, the command round-trips, and no row is too wide
-        if validation.request is not None and field.shape is not Shape.SWITCH:
+        if validation.request is not None and field.shape is not InputType.SWITCH:
             back = parse_line(validation.line)
             assert back == validation.request or not isinstance(back, ServiceCreate)
         for row in field_rows(filled, 78, roomy=False).lines:

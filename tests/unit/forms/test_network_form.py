@@ -24,7 +24,7 @@ from tests.unit.change.world import NOW, by_id, network, node, world
 from tui.details.network.driver_facts import DRIVERS, driver_fact
 from tui.forms.model import Form
 from tui.forms.network.create import SPEC, from_flags, to_flags
-from tui.forms.spec import Gathered
+from tui.forms.spec import FormData
 from tui.tables.spec import RenderContext
 from tui.text.span import Line
 
@@ -58,7 +58,7 @@ def _form(snapshot: Snapshot | None = None, here: str = "NETWORK", **values: str
     form = Form(
         SPEC, RenderContext(known, NOW), CompletionContext(known, api_version="1.51"), CommandEnvironment(environ={})
     )
-    form.load(Gathered(routes=ROUTES, extra=SEEN))
+    form.load(FormData(routes=ROUTES, extra=SEEN))
     form.fill({name.replace("_", "-"): tuple(text.split(", ")) for name, text in values.items()})
     form.go(here)
     return form
@@ -278,10 +278,10 @@ def test_driver_purpose_is_the_same_in_plan_list_and_form() -> None:
 
 def test_a_subnet_is_not_approved_where_no_routes_were_read() -> None:
     form = _form(NETWORK="n", subnet="10.77.0.0/24")
-    form.load(Gathered())
+    form.load(FormData())
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert _text(SPEC.fields["subnet"].verdict(form.view)) == "253 addresses"
-    form.load(Gathered(extra=KnownRoutes((), (("m1", "not checked: reached over the network"),), NOW)))
+    form.load(FormData(extra=KnownRoutes((), (("m1", "not checked: reached over the network"),), NOW)))
     form.fill({"NETWORK": ("n",), "subnet": ("10.77.0.0/24",)})
     assert SPEC.fields["subnet"].verdict(form.view) is None
     assert "Not checked against any node's routes. m1: not checked" in str(form.view.errors("subnet"))

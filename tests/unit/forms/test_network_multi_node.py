@@ -12,7 +12,7 @@ from tests.unit.change.world import NOW, by_id, network, node, world
 from tests.unit.forms.support import make, messages
 from tui.forms.model import Form
 from tui.forms.registry import form
-from tui.forms.spec import Gathered
+from tui.forms.spec import FormData
 
 _INTERFACES = {"mgr": "eth0", "w1": "ens5"}
 
@@ -35,7 +35,7 @@ def _shared(api: str = "1.41", **values: str) -> Form:
     assert engine is not None
     snapshot = world(nodes=_snapshot().nodes, engine=msgspec.structs.replace(engine, api_version=api))
     filled = make(spec.for_cluster(spec, snapshot), snapshot)
-    filled.load(Gathered(extra=KnownRoutes(machines, (("w2", "down, skipped"),), NOW)))
+    filled.load(FormData(extra=KnownRoutes(machines, (("w2", "down, skipped"),), NOW)))
     filled.fill({name.replace("_", "-"): (text,) for name, text in {"NETWORK": "lan", **values}.items()})
     return filled
 

@@ -10,10 +10,10 @@ import pytest
 
 from backends.errors import BackendError, NotManager, TimedOut
 from backends.model import Changes, EngineInfo, Kind, Link, LinkState, Node, Service, Snapshot, SwarmMembership
-from tui.headless.settle import ClusterWatch, Need, settle_progress, skipped_nodes
+from tui.headless.settle import ClusterWatch, RequiredData, settle_progress, skipped_nodes
 
-NEED = Need(frozenset({Kind.NODE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
-SERVICES = Need(frozenset({Kind.SERVICE, Kind.NODE}), frozenset({Kind.SERVICE}))
+NEED = RequiredData(frozenset({Kind.NODE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
+SERVICES = RequiredData(frozenset({Kind.SERVICE, Kind.NODE}), frozenset({Kind.SERVICE}))
 
 
 def link(state: LinkState, problem: str = "") -> Link:

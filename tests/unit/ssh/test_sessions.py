@@ -132,7 +132,7 @@ async def test_ping_without_free_slot_does_not_count_as_failure(monkeypatch: pyt
 
     engine = Narrow(ManualClock())
     engine.fails["GET /_ping"] = Unreachable("No answer.")
-    status: Any = type("Status", (), {"mark_alive": lambda self: None, "last_heard": 0.0})()
+    status: Any = type("Status", (), {"mark_alive": lambda self: None, "last_seen": 0.0})()
     fetcher: Fetcher = type("Fetcher", (), {"waited": 0.0})()
     watched = EngineWatchdog(engine, engine.clock, status, fetcher, lambda: None)
     # GIVEN no free slot for the ping THEN the open connection counts as a response

@@ -1,4 +1,4 @@
-"""Scheduling of engine queries by the agenda, with simulated time."""
+"""Scheduling of engine queries by the schedule, with simulated time."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ import pytest
 
 from backends.api import Interest
 from backends.model import EMPTY, Container, Key, Kind, Network, Service, Snapshot, Value, Volume
-from backends.state.feed.agenda import Agenda
 from backends.state.feed.queries import COUNTS, MAX_IDS, MAX_IDS_IN_FLOOD, REPAIR, TASKS, EngineQuery, PollRate
+from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Dirty, Listing, Scope
 
@@ -19,12 +19,12 @@ N = "node-1"
 
 
 class Simulation:
-    """Drives an agenda against an engine that responds instantly."""
+    """Drives a schedule against an engine that responds instantly."""
 
     def __init__(self, *kinds: Kind, manager: bool = True, services: Iterable[str] = ()) -> None:
-        self.agenda = Agenda()
-        self.agenda.manager, self.agenda.node_id = manager, N
-        self.agenda.watch(Interest(kinds=frozenset(kinds), services=frozenset(services)))
+        self.schedule = QuerySchedule()
+        self.schedule.manager, self.schedule.node_id = manager, N
+        self.schedule.watch(Interest(kinds=frozenset(kinds), services=frozenset(services)))
         self.now = 0.0
         self.snapshot: Snapshot = EMPTY
         self.sizes: dict[Kind, int] = {}
@@ -36,11 +36,11 @@ class Simulation:
         """Advances the time and returns the queries sent."""
         end, sent = self.now + seconds, list[tuple[float, EngineQuery]]()
         while True:
-            soonest, queries = self.agenda.next(self.now, self.snapshot)
+            soonest, queries = self.schedule.next(self.now, self.snapshot)
             for query in queries:
                 sent.append((round(self.now, 2), query))
-                self.agenda.on_sent(query, self.now)
-                self.agenda.on_response(query, self.now, self.sizes.get(query.kind, 100), 1)
+                self.schedule.on_sent(query, self.now)
+                self.schedule.on_response(query, self.now, self.sizes.get(query.kind, 100), 1)
             if not queries:
                 if soonest is None or soonest > end:
                     self.now = end
@@ -82,9 +82,9 @@ def test_count_polling_interval_depends_on_response_size() -> None:
 def test_dirty_ids_are_batched_into_one_request() -> None:
     sim = Simulation(Kind.CONTAINER)
     sim.run(10)
-    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(50)], sim.snapshot, 10.0)
+    sim.schedule.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(50)], sim.snapshot, 10.0)
     sim.run(0.05)
-    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", "late")], sim.snapshot, 10.05)
+    sim.schedule.mark([Dirty(Kind.CONTAINER, "id", "late")], sim.snapshot, 10.05)
     sent = of(Kind.CONTAINER, sim.run(5))
     assert [(at, len(scope.ids)) for at, scope in sent if scope] == [(10.15, 51)]
 
@@ -92,14 +92,14 @@ def test_dirty_ids_are_batched_into_one_request() -> None:
 def test_change_just_before_a_query_repeats_the_query() -> None:
     # GIVEN a dirty container and network that are almost due
     sim = Simulation(Kind.CONTAINER)
-    sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), networks=frozenset({"n"})))
+    sim.schedule.watch(Interest(kinds=frozenset({Kind.CONTAINER}), networks=frozenset({"n"})))
     sim.load(Kind.NETWORK, Network(id="n", name="n"))
     sim.run(10)
     changes = [Dirty(Kind.CONTAINER, "id", "c"), Dirty(Kind.NETWORK, "endpoints", "n")]
-    sim.agenda.mark(changes, sim.snapshot, 10.0)
+    sim.schedule.mark(changes, sim.snapshot, 10.0)
     sim.run(0.14)
     # WHEN they change again just before the query, whose response may miss that change
-    sim.agenda.mark(changes, sim.snapshot, 10.14)
+    sim.schedule.mark(changes, sim.snapshot, 10.14)
     sent = sim.run(5)
     # THEN they are queried exactly twice
     assert [at for at, scope in of(Kind.CONTAINER, sent) if scope] == [10.15, 11.15]
@@ -111,10 +111,10 @@ def test_change_just_before_a_full_listing_repeats_the_listing() -> None:
     sim = Simulation(Kind.NETWORK)
     sim.run(10)
     changes = [Dirty(Kind.NETWORK, "whole")]
-    sim.agenda.mark(changes, sim.snapshot, 10.0)
+    sim.schedule.mark(changes, sim.snapshot, 10.0)
     sim.run(0.14)
     # WHEN another arrives just before the query, whose response may miss that change
-    sim.agenda.mark(changes, sim.snapshot, 10.14)
+    sim.schedule.mark(changes, sim.snapshot, 10.14)
     sent = sim.run(5)
     # THEN networks are listed exactly twice
     assert of(Kind.NETWORK, sent) == [(10.15, None), (11.15, None)]
@@ -125,7 +125,7 @@ def test_earlier_changes_share_one_listing() -> None:
     sim = Simulation(Kind.NETWORK)
     sim.run(10)
     for event_time in (10.0, 10.05):
-        sim.agenda.mark([Dirty(Kind.NETWORK, "whole")], sim.snapshot, event_time)
+        sim.schedule.mark([Dirty(Kind.NETWORK, "whole")], sim.snapshot, event_time)
     # THEN one listing covers both
     assert of(Kind.NETWORK, sim.run(5)) == [(10.15, None)]
 
@@ -134,7 +134,7 @@ def test_kind_is_queried_at_most_once_per_second() -> None:
     sim = Simulation(Kind.CONTAINER)
     sim.run(10)
     for i in range(100):
-        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}")], sim.snapshot, sim.now)
+        sim.schedule.mark([Dirty(Kind.CONTAINER, "id", f"c{i}")], sim.snapshot, sim.now)
         sim.run(0.03)
     times = [at for at, _ in of(Kind.CONTAINER, sim.run(3))]
     assert all(b - a >= 0.99 for a, b in pairwise(times))
@@ -143,17 +143,17 @@ def test_kind_is_queried_at_most_once_per_second() -> None:
 def test_unwatched_kind_is_not_queried_until_watched() -> None:
     sim = Simulation(Kind.CONTAINER)
     sim.run(1)
-    sim.agenda.watch(Interest())
-    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", "c1")], sim.snapshot, 1.0)
+    sim.schedule.watch(Interest())
+    sim.schedule.mark([Dirty(Kind.CONTAINER, "id", "c1")], sim.snapshot, 1.0)
     assert of(Kind.CONTAINER, sim.run(10)) == []
-    sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER})))
+    sim.schedule.watch(Interest(kinds=frozenset({Kind.CONTAINER})))
     assert of(Kind.CONTAINER, sim.run(1)) == [(11.0, Scope(ids=frozenset({"c1"})))]
 
 
 def test_too_many_dirty_ids_cause_a_full_listing() -> None:
     sim = Simulation(Kind.CONTAINER)
     sim.run(5)
-    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(1000)], sim.snapshot, 5.0)
+    sim.schedule.mark([Dirty(Kind.CONTAINER, "id", f"c{i}") for i in range(1000)], sim.snapshot, 5.0)
     assert of(Kind.CONTAINER, sim.run(2)) == [(5.15, None)]
 
 
@@ -166,18 +166,18 @@ def test_removed_container_is_dropped_by_a_partial_listing() -> None:
 
 
 def test_failed_queries_back_off_exponentially() -> None:
-    agenda = Agenda()
-    agenda.watch(Interest(kinds=frozenset({Kind.IMAGE})))
+    schedule = QuerySchedule()
+    schedule.watch(Interest(kinds=frozenset({Kind.IMAGE})))
     now, times = 0.0, list[float]()
     while len(times) < 5:
-        soonest, queries = agenda.next(now, EMPTY)
+        soonest, queries = schedule.next(now, EMPTY)
         for query in queries:
-            agenda.on_sent(query, now)
+            schedule.on_sent(query, now)
             if query.kind is Kind.IMAGE:
                 times.append(now)
-                agenda.on_failure(query, now)
+                schedule.on_failure(query, now)
             else:
-                agenda.on_response(query, now, 1, 1)
+                schedule.on_response(query, now, 1, 1)
         if not queries and soonest is not None:
             now = soonest
     gaps = [b - a for a, b in pairwise(times)]
@@ -210,7 +210,7 @@ def test_a_rollout_is_followed_for_a_while() -> None:
     sim = Simulation()
     sim.load(Kind.SERVICE, Service(id="s", replicas=1, running=1, has_counts=True))
     sim.run(5)
-    sim.agenda.mark([Dirty(Kind.TASK, "service", "s")], sim.snapshot, 5.0)
+    sim.schedule.mark([Dirty(Kind.TASK, "service", "s")], sim.snapshot, 5.0)
     sent = of(Kind.TASK, sim.run(60))
     assert sent[0][0] == 5.15
     assert 10 <= len(sent) <= 17
@@ -230,30 +230,30 @@ def test_worker_is_queried_only_for_local_kinds() -> None:
 
 def test_without_a_leader_only_the_swarm_is_probed() -> None:
     sim = Simulation(Kind.SERVICE, Kind.NODE, Kind.TASK, Kind.CONTAINER)
-    sim.agenda.swarm_unavailable = True
+    sim.schedule.swarm_unavailable = True
     swarm = [query.kind for _, query in sim.run(30) if query.kind not in (Kind.CONTAINER, Kind.ENGINE)]
     assert set(swarm) == {Kind.SWARM}
     assert len(swarm) <= 7
-    sim.agenda.swarm_unavailable = False
-    sim.agenda.recovered(sim.now)
+    sim.schedule.swarm_unavailable = False
+    sim.schedule.recovered(sim.now)
     assert {query.kind for _, query in sim.run(1)} >= {Kind.SERVICE, Kind.NODE, Kind.TASK}
 
 
 def test_endpoints_are_queried_one_network_at_a_time() -> None:
     sim = Simulation()
     sim.load(Kind.NETWORK, *(Network(id=f"n{i}", node_id=N) for i in range(3)))
-    sim.agenda.watch(Interest(networks=frozenset({"n0", "n1", "n2"})))
+    sim.schedule.watch(Interest(networks=frozenset({"n0", "n1", "n2"})))
     sent = [(at, query.network) for at, query in sim.run(5) if query.network]
     assert [at for at, _ in sent] == [0.0, 1.0, 2.0]
     assert {name for _, name in sent} == {"n0", "n1", "n2"}
-    sim.agenda.mark([Dirty(Kind.NETWORK, "endpoints", "n1")], sim.snapshot, 5.0)
+    sim.schedule.mark([Dirty(Kind.NETWORK, "endpoints", "n1")], sim.snapshot, 5.0)
     assert [(at, query.network) for at, query in sim.run(3) if query.network] == [(5.15, "n1")]
 
 
 def test_disconnect_relists_all_watched_kinds() -> None:
     sim = Simulation(Kind.CONTAINER, Kind.NODE)
     sim.run(5)
-    sim.agenda.on_disconnected()
+    sim.schedule.on_disconnected()
     assert {query.kind for _, query in sim.run(0.5)} >= {Kind.CONTAINER, Kind.NODE}
 
 
@@ -270,31 +270,31 @@ def test_every_listed_kind_has_a_poll_rate() -> None:
 
 
 def test_slow_link_allows_one_query_at_a_time() -> None:
-    agenda = Simulation(Kind.CONTAINER, Kind.NETWORK).agenda
-    agenda.slow_until = 50.0
-    _, (first,) = agenda.next(0.0, EMPTY)
-    agenda.on_sent(first, 0.0)
-    assert agenda.next(1.0, EMPTY) == (None, [])
+    schedule = Simulation(Kind.CONTAINER, Kind.NETWORK).schedule
+    schedule.slow_until = 50.0
+    _, (first,) = schedule.next(0.0, EMPTY)
+    schedule.on_sent(first, 0.0)
+    assert schedule.next(1.0, EMPTY) == (None, [])
     # WHEN the response is slow THEN the next query is for another kind
-    agenda.on_response(first, 0.0, 100, 1, took=10.0)
-    _, (second,) = agenda.next(10.0, EMPTY)
+    schedule.on_response(first, 0.0, 100, 1, took=10.0)
+    _, (second,) = schedule.next(10.0, EMPTY)
     assert second.kind is not first.kind
     # AND the slow query is delayed even after a refresh
-    agenda.on_response(second, 10.0, 100, 1)
-    agenda.refresh(11.0)
-    assert first not in agenda.next(29.0, EMPTY)[1]
+    schedule.on_response(second, 10.0, 100, 1)
+    schedule.refresh(11.0)
+    assert first not in schedule.next(29.0, EMPTY)[1]
 
 
 def test_flood_prioritizes_new_and_visible_containers() -> None:
     sim = Simulation()
-    sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c499"})))
+    sim.schedule.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c499"})))
     sim.sizes[Kind.CONTAINER] = 13_000_000
     sim.load(Kind.CONTAINER, *(Container(id=f"c{n}", node_id=N) for n in range(500)))
     sim.run(5)
     sent: list[frozenset[str]] = []
     for turn in range(5):
         ids = [*(f"c{100 * turn + n}" for n in range(100)), f"new{turn}"]
-        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
+        sim.schedule.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
         sent += [scope.ids for _, scope in of(Kind.CONTAINER, sim.run(2)) if scope]
     assert [len(ids) for ids in sent] == [101, *[MAX_IDS_IN_FLOOD + 1] * 3, MAX_IDS_IN_FLOOD + 2]
     assert {"new4", "c499"} <= sent[-1]
@@ -310,9 +310,9 @@ def test_flood_queries_a_container_once_it_is_visible() -> None:
     sent = []
     for turn in range(4):
         if turn == 3:
-            sim.agenda.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c190"})))
+            sim.schedule.watch(Interest(kinds=frozenset({Kind.CONTAINER}), visible=frozenset({"c190"})))
         ids = [f"c{100 * turn + n}" for n in range(100)]
-        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
+        sim.schedule.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
         sent += [scope.ids for _, scope in of(Kind.CONTAINER, sim.run(2)) if scope]
     assert ["c190" in ids for ids in sent] == [False, False, False, True]
 
@@ -331,7 +331,7 @@ def test_service_flood_polls_tasks_of_degraded_or_visible_services() -> None:
     for turn in range(10):
         ids = [f"s{100 * turn + n}" for n in range(100)]
         dirty = [one for id in ids for one in (Dirty(Kind.SERVICE, "id", id), Dirty(Kind.TASK, "service", id))]
-        sim.agenda.mark(dirty, sim.snapshot, sim.now)
+        sim.schedule.mark(dirty, sim.snapshot, sim.now)
         turns.append(sim.run(1))
     assert read([one for turn in turns[3:] for one in turn]) == {"s500", "s600"}
     assert len(read([*turns[0], *turns[1], *turns[2], *sim.run(600)])) == 1000
@@ -345,7 +345,7 @@ def test_larger_flood_halves_the_query_rate() -> None:
     times = []
     for turn in range(10):
         ids = [f"c{300 * turn + n}" for n in range(300)]
-        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
+        sim.schedule.mark([Dirty(Kind.CONTAINER, "id", id) for id in ids], sim.snapshot, sim.now)
         times += [at for at, _ in of(Kind.CONTAINER, sim.run(1))]
     assert [later - earlier for earlier, later in pairwise(times)] == pytest.approx([4.0, 4.0])
 
@@ -355,12 +355,12 @@ def test_flood_of_removals_does_not_starve_other_containers() -> None:
     sim.sizes[Kind.CONTAINER] = 13_000_000
     sim.load(Kind.CONTAINER, Container(id="stays", node_id=N))
     sim.run(5)
-    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", f"new{n}") for n in range(200)], sim.snapshot, sim.now)
+    sim.schedule.mark([Dirty(Kind.CONTAINER, "id", f"new{n}") for n in range(200)], sim.snapshot, sim.now)
     sim.run(1)
     gone = [f"gone{n}" for n in range(200)]
-    sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in (*gone, "stays")], sim.snapshot, sim.now)
+    sim.schedule.mark([Dirty(Kind.CONTAINER, "id", id) for id in (*gone, "stays")], sim.snapshot, sim.now)
     removed = replace(sim.snapshot, as_of={Key(Kind.CONTAINER, id): 1.0 for id in gone})
-    queries = sim.agenda.next(sim.now + 5, removed)[1]
+    queries = sim.schedule.next(sim.now + 5, removed)[1]
     assert [query.scope.ids for query in queries if query.kind is Kind.CONTAINER] == [{"stays"}]
 
 
@@ -371,22 +371,22 @@ def test_removed_containers_are_dropped_from_the_queue() -> None:
     sim.run(5)
     for part in (ids[:200], ids[200:], ids[:200]):
         sim.run(4)
-        sim.agenda.mark([Dirty(Kind.CONTAINER, "id", id) for id in part], sim.snapshot, sim.now)
+        sim.schedule.mark([Dirty(Kind.CONTAINER, "id", id) for id in part], sim.snapshot, sim.now)
     sim.snapshot = replace(sim.snapshot, containers={}, as_of={Key(Kind.CONTAINER, id): 1.0 for id in ids})
     assert of(Kind.CONTAINER, sim.run(20)) == []
-    assert not sim.agenda._kinds[Kind.CONTAINER].dirty
+    assert not sim.schedule._kinds[Kind.CONTAINER].dirty
 
 
 def test_dirty_marks_of_unwatched_kinds_do_not_accumulate() -> None:
     sim = Simulation(Kind.VOLUME)
     sim.run(2)
-    sim.agenda.watch(Interest())
+    sim.schedule.watch(Interest())
     for n in range(MAX_IDS + 1):
-        sim.agenda.mark([Dirty(Kind.VOLUME, "id", f"{n}"), Dirty(Kind.NETWORK, "endpoints", f"{n}")], EMPTY, 2.0)
-    assert not sim.agenda._kinds[Kind.VOLUME].dirty
-    assert not sim.agenda._endpoints.dirty
-    sim.agenda.watch(Interest(kinds=frozenset({Kind.VOLUME})))
+        sim.schedule.mark([Dirty(Kind.VOLUME, "id", f"{n}"), Dirty(Kind.NETWORK, "endpoints", f"{n}")], EMPTY, 2.0)
+    assert not sim.schedule._kinds[Kind.VOLUME].dirty
+    assert not sim.schedule._endpoints.dirty
+    sim.schedule.watch(Interest(kinds=frozenset({Kind.VOLUME})))
     assert of(Kind.VOLUME, sim.run(1)) == [(2.15, None)]
-    other = Agenda(primary=False)
+    other = QuerySchedule(primary=False)
     other.mark([Dirty(Kind.TASK, "service", "s")], EMPTY, 0.0)
     assert not other.tasks._dirty

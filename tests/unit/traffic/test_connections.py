@@ -11,7 +11,7 @@ import pytest
 from backends.model import Attachment, Container, Link, LinkState
 from backends.traffic import connections
 from backends.traffic.connections import RECENT, ConnectionTable
-from backends.traffic.names import OutsideNames
+from backends.traffic.names import ReverseDnsCache
 from backends.watcher.reports import Hello, SocketChanges, TrafficReport
 from tests.unit.traffic.swarm import NOW, flow_lines, network, read, swarm
 
@@ -242,7 +242,7 @@ def test_external_addresses_are_resolved_once() -> None:
         lookups.append(address)
         return "pay.example.com"
 
-    names = OutsideNames(lookup, resolved.set)
+    names = ReverseDnsCache(lookup, resolved.set)
     # WHEN an address is first seen THEN it is shown as is, and a lookup starts
     assert names.of("203.0.113.77") == "203.0.113.77"
     assert resolved.wait(10)

@@ -13,7 +13,7 @@ from types import MappingProxyType
 
 from msgspec import Struct
 
-from tui.actions.handlers import Calls
+from tui.actions.handlers import CallHandler
 from tui.actions.keys.names import CHARACTER_KEYS, display, normalize_key
 from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 
@@ -111,7 +111,7 @@ def mode_action(
         shared=shared,
         changes=changes,
         when=when,
-        run=Calls(id),
+        run=CallHandler(id),
     )
 
 

@@ -9,15 +9,15 @@ from backends.change.equivalent import read_equivalent
 from backends.model import Key
 from backends.state.wording import listing
 from tui.forms.container import run
-from tui.forms.spec import Gathered
+from tui.forms.spec import FormData
 from tui.forms.values import values_of
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches a container's settings, omitting those that are its image's defaults."""
     container = cluster.snapshot.containers.get(scope[-1].id) if scope else None
     if container is None:
-        return Gathered(problem="The container no longer exists.")
+        return FormData(problem="The container no longer exists.")
     equivalent = await read_equivalent(cluster, container.key, addresses=False)  # the original still uses its addresses
     values = values_of(run.SPEC, equivalent.request)
     values.pop("name", None)
@@ -27,7 +27,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
         "Volumes and bind mounts are shared: both containers write to them." if container.mounts else "",
         f"Not copied: {listing(equivalent.omitted, 8)}." if equivalent.omitted else "",
     )
-    return Gathered(values=values, note="\n".join(filter(None, notes)))
+    return FormData(values=values, note="\n".join(filter(None, notes)))
 
 
 SPEC = replace(run.SPEC, id="container-again", title="run another", gather=gather, first="name")

@@ -19,7 +19,7 @@ from backends.change.verbs import verb_for
 from backends.model import Key
 from backends.wire.decode import config_content
 from tui.forms.lines import good, heading, quiet, wrapped
-from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Gathered, Values
+from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, Values
 from tui.text.ago import plural, size
 from tui.text.span import BLANK, Line, line
 
@@ -148,8 +148,8 @@ def values_of_stored(inspected: Json) -> tuple[str, dict[str, tuple[str, ...]]]:
     return str(nested(inspected, "Spec", "Name")), {name: texts for name, texts in values.items() if any(texts)}
 
 
-async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    return Gathered(values=values_of_stored(await cluster.inspect(scope[-1]))[1])
+async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+    return FormData(values=values_of_stored(await cluster.inspect(scope[-1]))[1])
 
 
 CONFIG, SECRET = _spec(ConfigCreate), _spec(SecretCreate)

@@ -23,7 +23,7 @@ from backends.state.relations import relations
 from tui.forms.data import create
 from tui.forms.data.create import noun_of, values_of_stored
 from tui.forms.lines import caution, heading, quiet, wrapped
-from tui.forms.spec import Editing, FieldSpec, FormSpec, FormView, Gathered, Original
+from tui.forms.spec import EditCallbacks, FieldSpec, FormData, FormSpec, FormView, Original
 from tui.locations import Location
 from tui.look.symbols import sym
 from tui.text.ago import plural
@@ -51,7 +51,7 @@ def _stored(view: FormView) -> Stored:
     return stored
 
 
-async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     key, snapshot = scope[-1], cluster.snapshot
     noun = key.kind.value
     users = relations(snapshot).users(key).services
@@ -69,7 +69,7 @@ async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
     note = f"{name} is not modified: a {noun} is immutable."
     if noun == "secret":
         note += " Its content cannot be read back, so type the new one in full."
-    return Gathered(original=Original(name, values, Stored(name, stack, by_service), note=note))
+    return FormData(original=Original(name, values, Stored(name, stack, by_service), note=note))
 
 
 def _build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
@@ -177,7 +177,7 @@ def _next(spec: FormSpec) -> FormSpec:
         first="text",
         side=_side,
         gather=_gather,
-        edit=Editing(build=_build, impact=_impact),
+        edit=EditCallbacks(build=_build, impact=_impact),
         done=_done,
         follow_up=_remove_old,
         editor=True,

@@ -23,7 +23,7 @@ from backends.state.relations import relations
 from backends.state.wording import plural
 from tui.details.network.connect import effect_rows, shares_network
 from tui.forms.lines import good, quiet, wrapped
-from tui.forms.spec import FieldOffer, FieldSpec, FormSpec, FormView, Gathered, TargetEngine
+from tui.forms.spec import FieldOffer, FieldSpec, FormData, FormSpec, FormView, TargetEngine
 from tui.locations import Location
 from tui.text.span import Line
 
@@ -225,9 +225,9 @@ def node_of(view: FormView) -> str:
     return container.node_id if container is not None else ""
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the networks from all connected nodes."""
-    return Gathered(extra=await survey(cluster))
+    return FormData(extra=await survey(cluster))
 
 
 def _done(view: FormView, outcome: Outcome) -> Location:

@@ -15,7 +15,7 @@ from backends.change.network.requests import NetworkCreate
 from backends.change.verbs import verb_for
 from backends.model import Key
 from tui.forms.network import facts
-from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Gathered, TargetEngine, Values
+from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine, Values
 
 #: Extra fields that are written as ``--opt KEY=VALUE``.
 KEYS = MappingProxyType({"encrypted": ENCRYPTED, "mtu": MTU, "parent": PARENT})
@@ -112,14 +112,14 @@ def locate(view: FormView, finding: Diagnostic) -> Diagnostic:
     return replace(finding, flag=name) if name and finding.key not in typed else finding
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the routes and interfaces of all reachable nodes."""
     routes = await cluster.routes.fetch()
     machine = routes.machine(cluster.snapshot.node_id)
     addresses = (
         [(a.partition("/")[0], i.name) for i in machine.interfaces for a in i.addresses] if machine is not None else []
     )
-    return Gathered(routes=routes.routes, addresses=tuple(addresses), extra=routes)
+    return FormData(routes=routes.routes, addresses=tuple(addresses), extra=routes)
 
 
 SPEC = FormSpec(

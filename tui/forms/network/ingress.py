@@ -13,7 +13,7 @@ from backends.change.network.subnets import read
 from backends.model import Key, Snapshot
 from backends.state.wording import listing
 from tui.forms.network import create
-from tui.forms.spec import FormView, Gathered, TargetEngine, Values
+from tui.forms.spec import FormData, FormView, TargetEngine, Values
 from tui.forms.values import values_of
 
 #: Fixed values that make it an ingress network.
@@ -27,7 +27,7 @@ def _to_flags(values: Values) -> Values:
     return {**create.to_flags(values), **_INGRESS_VALUES}
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the current ingress settings and the routes of all nodes."""
     snapshot = cluster.snapshot
     old, names = ingress_of(snapshot), [service.name for service in publishers(snapshot)]

@@ -30,7 +30,7 @@ from backends.state.wording import listing, plural
 from tui.details.spec_text import format_update_config
 from tui.forms.lines import heading, pair, quiet, wrapped
 from tui.forms.service import create, facts
-from tui.forms.spec import Editing, ExtraFields, FieldSpec, FormView, Gathered, Original
+from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormView, Original
 from tui.forms.values import values_of
 from tui.look.symbols import sym
 from tui.text.ago import cpu, duration, size
@@ -300,8 +300,8 @@ def impact(view: FormView) -> Line | None:
     return line(("no task restarts", "muted"), (f"   {send}", "strong bold"), (" update", "muted"))
 
 
-async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
-    return Gathered(original=original_of(await _read(cluster, scope)))
+async def _gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
+    return FormData(original=original_of(await _read(cluster, scope)))
 
 
 def original_of(stored: StoredService) -> Original:
@@ -321,13 +321,13 @@ def _rebase(view: FormView, spec: Any, version: int) -> Original:
     return original_of(now)
 
 
-async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def _gather_copy(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     stored = await _read(cluster, scope)
     values = values_of(create.SPEC, as_create(stored.spec, stored.names))
     values.pop("name", None)
     lost = sorted({path_label(path) for path in unreproduced_fields(stored.spec, stored.names)})
     note = f"Not copied (no docker flag exists): {listing(lost, 8)}." if lost else ""
-    return Gathered(values=values, note=note)
+    return FormData(values=values, note=note)
 
 
 def key_of(request: Request, snapshot: Snapshot) -> Key | None:
@@ -352,6 +352,6 @@ SPEC = replace(
     hidden=_HIDDEN,
     side=side,
     gather=_gather,
-    edit=Editing(build=_update, specs=specs, impact=impact, fill=values_after, key_of=key_of, rebase=_rebase),
+    edit=EditCallbacks(build=_update, specs=specs, impact=impact, fill=values_after, key_of=key_of, rebase=_rebase),
 )
 DUPLICATE = replace(create.SPEC, id="service-duplicate", title="duplicate", gather=_gather_copy, first="name")

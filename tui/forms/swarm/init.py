@@ -12,7 +12,7 @@ from backends.errors import BackendError
 from backends.joining.interfaces import addresses_of
 from backends.joining.machine import Facts, fetch_facts
 from backends.model import Key
-from tui.forms.spec import FieldSpec, FormSpec, Gathered
+from tui.forms.spec import FieldSpec, FormData, FormSpec
 from tui.forms.swarm import facts
 
 #: Fields that ``swarm update`` has too.
@@ -80,7 +80,7 @@ FIELDS = MappingProxyType(
 _OUTSIDE = "192.0.2.1"
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the interfaces, routes and ports of the engine's host."""
     routes = await cluster.routes.fetch(force=True)
     node_id = cluster.snapshot.node_id
@@ -91,7 +91,7 @@ async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
         sorted(addresses_of(routes.machine(node_id)), key=lambda one: one.text != uplink or one.local_only)
     )
     values = {"advertise-addr": (addresses[0].text,)} if addresses else {}
-    return Gathered(
+    return FormData(
         routes=routes.routes,
         addresses=tuple((one.text, one.interface) for one in addresses),
         extra=facts.MachineNetwork(addresses, host_facts, dict(routes.missing)),

@@ -23,7 +23,7 @@ from backends.model import Key, Node, Snapshot
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
-from tui.forms.spec import Editing, ExtraFields, FieldSpec, FormSpec, FormView, Gathered, Original, Values
+from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormSpec, FormView, Original, Values
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 
@@ -37,13 +37,13 @@ def field_values(node: Node) -> dict[str, tuple[str, ...]]:
     return {**values, **({"label": labels} if labels else {})}
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Loads the node's current values from the snapshot."""
     node = cluster.snapshot.nodes.get(scope[-1].id) if scope else None
     if node is None:
-        return Gathered(problem="No node is selected.")
+        return FormData(problem="No node is selected.")
     note = "Engine labels are separate: they are set in daemon.json."
-    return Gathered(original=Original(node.name, field_values(node), node, node.version, note))
+    return FormData(original=Original(node.name, field_values(node), node, node.version, note))
 
 
 def node_of(view: FormView) -> Node | None:
@@ -237,5 +237,5 @@ SPEC = FormSpec(
     extra=ExtraFields((LABEL,), _to_flags),
     side=side,
     gather=gather,
-    edit=Editing(build=build, fill=fill, key_of=key_of, rebase=rebase),
+    edit=EditCallbacks(build=build, fill=fill, key_of=key_of, rebase=rebase),
 )

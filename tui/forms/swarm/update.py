@@ -19,7 +19,7 @@ from backends.change.verbs import verb_for
 from backends.model import Key
 from backends.state.wording import listing, plural
 from tui.forms.lines import caution, heading, quiet, wrapped
-from tui.forms.spec import Editing, FieldSpec, FormSpec, FormView, Gathered, Original
+from tui.forms.spec import EditCallbacks, FieldSpec, FormData, FormSpec, FormView, Original
 from tui.forms.swarm.init import SETTINGS
 from tui.locations import Location
 from tui.text.ago import duration
@@ -52,15 +52,15 @@ def field_values(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
     return {name: (text,) for name, text in values.items()}
 
 
-async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> Gathered:
+async def gather(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
     """Fetches the swarm's current settings."""
     swarm = as_object(await cluster.engine.call("GET", "/swarm"))
     spec = swarm.get("Spec")
     if not isinstance(spec, dict):
-        return Gathered(problem="The engine's response contains no swarm.")
+        return FormData(problem="The engine's response contains no swarm.")
     version = int(nested(swarm, "Version", "Index") or 0)
     note = "Address pools and ports cannot be changed after docker swarm init."
-    return Gathered(original=Original("the swarm", field_values(spec), spec, version, note))
+    return FormData(original=Original("the swarm", field_values(spec), spec, version, note))
 
 
 def build(view: FormView, request: Request) -> Request | tuple[FlagError, ...]:
@@ -138,5 +138,5 @@ SPEC = FormSpec(
     side=side,
     gather=gather,
     done=_done,
-    edit=Editing(build=build),
+    edit=EditCallbacks(build=build),
 )

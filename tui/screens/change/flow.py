@@ -13,13 +13,13 @@ from backends.change.cli.words import separate_commands
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request, RequestSequence
+from backends.change.run.atomic import AtomicBatch, prepare_atomic
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.changer import Changer, Prepared
-from backends.change.run.journal import Ending, Journal
+from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult
-from backends.change.run.together import AllOrNone, prepare_together
 from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.steps import Compiled
 from backends.change.verbs import verb_of
@@ -193,7 +193,7 @@ class ChangeFlow:
         screen.hint("")
         plan = batch.whole.plan
         if change.dry:
-            self._record(batch, Ending.DRY)
+            self._record(batch, ChangeStatus.DRY)
             apply = lambda: self.request(change.request, batch.whole.keys)  # noqa: E731
             screen.prompts.offer(DryRunDialog(screen, batch.whole, apply))
         elif (conflict := _changed_since(batch.whole, change.read)) is not None:
@@ -217,7 +217,7 @@ class ChangeFlow:
         if isinstance(request, Recovery):
             return await prepare_recovery(self.changer, request)
         if isinstance(request, AtomicSequence):
-            return await prepare_together(self.changer, request, expected=change.targets)
+            return await prepare_atomic(self.changer, request, expected=change.targets)
         if isinstance(request, RequestSequence):
             batch = await prepare_all(self.changer, request.parts, expected=change.targets)
             return replace(batch, whole=_with_left_out(batch.whole, change)) if isinstance(batch, Batch) else batch
@@ -248,10 +248,12 @@ class ChangeFlow:
             return PlanDialog(screen, whole, production, answer, change.title)
 
         needs_confirmation = (
-            whole.plan.verdict is not ConfirmationLevel.DO or bool(whole.plan.services) or isinstance(batch, AllOrNone)
+            whole.plan.verdict is not ConfirmationLevel.DO
+            or bool(whole.plan.services)
+            or isinstance(batch, AtomicBatch)
         )
         if whole.changes and needs_confirmation and not await screen.prompts.confirmed(question):
-            self._record(batch, Ending.CANCELLED)
+            self._record(batch, ChangeStatus.CANCELLED)
             self._cancelled(f"cancelled, nothing was sent{_skipped_commands(change.then, '; ')}", change)
             return False
         screen.page.unmark(change.targets)
@@ -262,7 +264,7 @@ class ChangeFlow:
         if change.on.cancelled is not None:
             change.on.cancelled()
 
-    def _record(self, batch: Batch, ending: Ending) -> None:
+    def _record(self, batch: Batch, ending: ChangeStatus) -> None:
         try:
             batch.record_unsent(ending)
         except OSError as error:
@@ -320,10 +322,10 @@ class ChangeFlow:
 
         with self.in_flight(plan.title) as sent:
             takes_time = any(step.timeout is not None for step in batch.whole.compiled.writes)
-            sent.all_or_none = isinstance(batch, AllOrNone)
+            sent.all_or_none = isinstance(batch, AtomicBatch)
             waiting = screen.start_task(show_pending(screen, sent, takes_time=takes_time), "waiting")
             try:
-                if isinstance(batch, AllOrNone):
+                if isinstance(batch, AtomicBatch):
                     end = await batch.execute(on_status, on_followed)
                     if end.outcome.state is OutcomeState.DONE:
                         on_accepted(end.outcome, ())

@@ -68,7 +68,7 @@ class PlanDialog(Dialog):
         super().__init__()
         self._screen, self._prepared, self._answer = screen, prepared, answer
         self._plan = plan = prepared.plan
-        self._milder = verb_of(plan.request).milder(plan.request)
+        self._milder = verb_of(plan.request).safer_alternative(plan.request)
         self._title = title or plan.title
         typed = plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM)
         self._typed = TypedWord(plan.confirmation_text, "NO QUORUM" if plan.fatal else "PRODUCTION") if typed else None

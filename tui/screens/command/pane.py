@@ -72,7 +72,7 @@ class CommandPane(FooterPopup):
 
     @property
     def _command_history(self) -> CommandHistory:
-        return self._screen.dnet.composer.history
+        return self._screen.dnet.session_factory.history
 
     def open(self, text: str, *, refused: str = "") -> None:
         """Opens the command line with ``text``. ``refused`` is the error to show if that text was rejected earlier."""
@@ -260,7 +260,7 @@ class CommandPane(FooterPopup):
             location=screen.location,
             targets=self._row[0],
             tables=screen.tables,
-            contexts=[row.name for row in screen.dnet.composer.contexts()],
+            contexts=[row.name for row in screen.dnet.session_factory.contexts()],
             environ=os.environ,
             paths=paths,
             engine_is_local=is_local_engine(screen.cluster.engine.endpoint, screen.cluster.snapshot),

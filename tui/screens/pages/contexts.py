@@ -10,11 +10,11 @@ from tui.tables.spec import Column, RenderContext, TableSpec
 from tui.text.span import Line
 
 
-def contexts_table(composer: SessionFactory) -> TableSpec[ContextRow]:
+def contexts_table(session_factory: SessionFactory) -> TableSpec[ContextRow]:
     """Returns the definition of the Docker contexts table. The contexts are reloaded whenever the table is rebuilt."""
 
     def rows(_snapshot: Snapshot, _location: Location) -> list[ContextRow]:
-        return list(composer.contexts())
+        return list(session_factory.contexts())
 
     return TableSpec(
         id="contexts",

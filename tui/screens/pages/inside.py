@@ -31,7 +31,7 @@ _KINDS = {0: ("changed", "chg"), 1: ("added", "ok"), 2: ("deleted", "err")}
 _MAX_FILES = 5000
 
 
-class InsidePage(InspectPage):
+class ContainerProcessesPage(InspectPage):
     """Shows the processes and changed files of the container at the end of ``location.scope``."""
 
     TITLE = "inside"

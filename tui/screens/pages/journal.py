@@ -141,7 +141,7 @@ class JournalPage(ListPage):
             screen.show_message(
                 f"{context} was connected to a different swarm at the time: connect to that swarm to {what}.", bad=True
             )
-        elif entry.context in [one.name for one in screen.dnet.composer.contexts()]:
+        elif entry.context in [one.name for one in screen.dnet.session_factory.contexts()]:
             screen.show_message(
                 f"This change was made in another swarm: switch with :context {entry.context} to {what}.", bad=True
             )

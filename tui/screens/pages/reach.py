@@ -37,7 +37,7 @@ SIDE_BY_SIDE_WIDTH = 120
 FORM_ROWS = 18
 
 
-class ReachPage(OwnKeysPage):
+class SshSettingsPage(OwnKeysPage):
     """Form for the SSH settings of the node in ``location.scope``. Unsaved edits are kept until the program exits."""
 
     def __init__(self, location: Location) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from textual.app import ComposeResult
 
-from tui.frame.states import WholeScreen
+from tui.frame.states import FullPageError
 from tui.frame.titles import keys
 from tui.screens.page import Page
 from tui.text.span import Line, line
@@ -21,13 +21,13 @@ class StatePage(Page):
         super().__init__("state")
         self.rule = TitleRule(id="state-rule")
         self.view = LinesView(id="state-text")
-        self._shown: WholeScreen | None = None
+        self._shown: FullPageError | None = None
 
     def compose(self) -> ComposeResult:
         yield self.rule
         yield self.view
 
-    def show_state(self, screen: WholeScreen) -> None:
+    def show_state(self, screen: FullPageError) -> None:
         self._shown = screen
         if self.ready:
             self._show()

@@ -18,10 +18,10 @@ from backends.change.network.shared import NodeAllocation, shared_network
 from backends.change.network.subnets import read
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request
+from backends.change.run.atomic import AtomicBatch, prepare_atomic
 from backends.change.run.changer import Changer
-from backends.change.run.journal import Ending, Journal
+from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.report import ChangeResult
-from backends.change.run.together import AllOrNone, prepare_together
 from backends.change.run.watch import interest_for
 from backends.model import Kind
 from backends.swarm import SwarmCluster
@@ -33,15 +33,15 @@ __all__ = ["cluster"]
 pytestmark = pytest.mark.lab
 
 
-async def _planned(cluster: SwarmCluster, request: Request) -> AllOrNone:
+async def _planned(cluster: SwarmCluster, request: Request) -> AtomicBatch:
     assert isinstance(request, AtomicSequence)
-    planned = await prepare_together(Changer(cluster, Journal(None), "lab"), request, expected=())
-    assert isinstance(planned, AllOrNone), planned
+    planned = await prepare_atomic(Changer(cluster, Journal(None), "lab"), request, expected=())
+    assert isinstance(planned, AtomicBatch), planned
     assert not planned.whole.plan.errors
     return planned
 
 
-async def _execute(cluster: SwarmCluster, planned: AllOrNone) -> ChangeResult:
+async def _execute(cluster: SwarmCluster, planned: AtomicBatch) -> ChangeResult:
     return await planned.execute(lambda _: None, lambda _, goals: cluster.watch(interest_for(goals)))
 
 
@@ -51,7 +51,7 @@ def _network(lab: Lab, node: str, name: str) -> dict[str, Any]:
 
 
 @pytest.fixture
-async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AllOrNone]:
+async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AtomicBatch]:
     """A planned macvlan over both workers."""
     subnet = read(f"{lab.spec.subnet}0/24")
     parts = [read(f"{lab.spec.subnet}{first}/28") for first in (128, 144)]
@@ -71,20 +71,20 @@ async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AllOrNone]:
                 lab.nodes[node].docker("network", "rm", name)
 
 
-async def test_macvlan_is_created_on_two_nodes(lab: Lab, cluster: SwarmCluster, lan: AllOrNone) -> None:
-    assert (await _execute(cluster, lan)).ending is Ending.DONE
+async def test_macvlan_is_created_on_two_nodes(lab: Lab, cluster: SwarmCluster, lan: AtomicBatch) -> None:
+    assert (await _execute(cluster, lan)).ending is ChangeStatus.DONE
     # THEN each worker has its own IP range, and the swarm network uses these configs
     ranges = [_network(lab, node, "lan-conf")["IPAM"]["Config"][0]["IPRange"] for node in ("worker1", "worker2")]
     assert ranges == [f"{lab.spec.subnet}128/28", f"{lab.spec.subnet}144/28"]
     assert _network(lab, "manager1", "lan")["ConfigFrom"] == {"Network": "lan-conf"}
 
 
-async def test_completed_steps_are_undone_after_a_failure(lab: Lab, cluster: SwarmCluster, lan: AllOrNone) -> None:
+async def test_completed_steps_are_undone_after_a_failure(lab: Lab, cluster: SwarmCluster, lan: AtomicBatch) -> None:
     # GIVEN a network that another client created after the plan was shown
     lab.nodes["worker2"].docker("network", "create", "--config-only", "lan-conf")
     result = await _execute(cluster, lan)
     # THEN it stays, the one created before it is removed, and both are reported
-    assert result.ending is Ending.REFUSED
+    assert result.ending is ChangeStatus.REFUSED
     assert "network lan-conf on worker2: " in result.message
     assert result.message.endswith("Undone: network lan-conf on worker1.")
     assert "lan-conf" not in lab.nodes["worker1"].docker("network", "ls")
@@ -106,7 +106,7 @@ async def test_replacing_ingress_restores_published_ports(lab: Lab, cluster: Swa
         assert isinstance(request, Request)
         # WHEN it is replaced THEN the new network has the requested MTU, and the services publish as before
         result = await _execute(cluster, await _planned(cluster, replace_ingress(request, cluster.snapshot)))
-        assert result.ending is Ending.DONE, result.message
+        assert result.ending is ChangeStatus.DONE, result.message
         new = _network(lab, "manager1", "ingress")
         assert new["Id"] != old["Id"]
         assert new["Options"][mtu] == "1400"

@@ -49,7 +49,7 @@ def _due_time(candidate: tuple[float, EngineQuery]) -> float:
     return candidate[0]
 
 
-class Agenda:
+class QuerySchedule:
     """Query schedule of one engine. Times are monotonic seconds.
 
     ``manager`` is whether the engine can serve swarm queries, and ``swarm_unavailable`` whether the swarm currently

@@ -17,7 +17,7 @@ from backends.change.predict.summary import warnings
 from backends.change.request import Request
 from backends.change.run.batch import Batch, apply_part, prepare_all, with_step_prefix
 from backends.change.run.changer import AcceptedCallback, Changer, Prepared, ProgressCallback
-from backends.change.run.journal import Ending
+from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult, target_label
 from backends.change.run.unfinished import Operation, Tracker
@@ -33,7 +33,7 @@ _REMOVAL_TIMEOUT, _POLL_INTERVAL = 15.0, 0.25
 
 
 @dataclass(frozen=True, slots=True)
-class AllOrNone(Batch):
+class AtomicBatch(Batch):
     """The plan for an ``AtomicSequence`` request: several commands that are either all applied or all undone."""
 
     changer: Changer
@@ -103,8 +103,8 @@ class AllOrNone(Batch):
         seconds = self.changer.clock.monotonic() - started
         message = f"{request.done} in {max(1, round(seconds))} s"
         if restore_errors:
-            return ChangeResult(Ending.FAILING, f"{message}. {restore_errors}", last, seconds)
-        return ChangeResult(Ending.DONE, message, last, seconds)
+            return ChangeResult(ChangeStatus.FAILING, f"{message}. {restore_errors}", last, seconds)
+        return ChangeResult(ChangeStatus.DONE, message, last, seconds)
 
     async def _undo(
         self, applied: Sequence[tuple[Prepared, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
@@ -166,9 +166,9 @@ class AllOrNone(Batch):
         )
 
 
-async def prepare_together(
+async def prepare_atomic(
     changer: Changer, request: AtomicSequence, *, expected: Collection[Key]
-) -> AllOrNone | tuple[FlagError, ...]:
+) -> AtomicBatch | tuple[FlagError, ...]:
     """Plans all parts and describes them as one change. Read-only. Raises the same exceptions as ``prepare_all``."""
     batch = await prepare_all(changer, request.parts, expected=expected, in_order=True)
     if not isinstance(batch, Batch):
@@ -191,7 +191,7 @@ async def prepare_together(
         warnings=whole.plan.warnings,
         compiled=whole.compiled,
     )
-    return AllOrNone(batch.parts, replace(whole, plan=plan), changer)
+    return AtomicBatch(batch.parts, replace(whole, plan=plan), changer)
 
 
 async def apply_concurrently(
@@ -230,7 +230,7 @@ def _what(prepared: Prepared) -> str:
 
 
 def refused(request: Request, message: str) -> ChangeResult:
-    return ChangeResult(Ending.REFUSED, message, Outcome(request, OutcomeState.REFUSED, message))
+    return ChangeResult(ChangeStatus.REFUSED, message, Outcome(request, OutcomeState.REFUSED, message))
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
@@ -239,7 +239,7 @@ def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
     New tasks need not be running, since the service may already have been broken. Tasks on nodes that are down are
     ignored.
     """
-    if result.ending is Ending.DONE or result.outcome.state is not OutcomeState.DONE:
+    if result.ending is ChangeStatus.DONE or result.outcome.state is not OutcomeState.DONE:
         return result.ok
     old = {task.id for task in prepared.snapshot.tasks.values()}
     up = {node.id for node in now.nodes.values() if node.state == "ready"}
