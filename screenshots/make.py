@@ -110,6 +110,7 @@ class NullSessionFactory:
     def __init__(self) -> None:
         self.history = CommandHistory()
         self.alarms = AlarmSettings()
+        self.tools_image = ""
         self.columns: dict[str, tuple[str, ...]] = {}
 
     def context(self, name: str) -> Session:

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Regenerates the lock files: `scripts/lock.sh PYTHON`. The newest versions that pyproject.toml admits, with their
-# hashes and without the address of any registry; each must have a built package for all that `make run` supports.
+# Regenerates the lock files: `scripts/lock.sh PYTHON`. They pin the newest versions that pyproject.toml allows, with
+# hashes and without an index URL. Each package must have a wheel for every platform that `make run` supports.
 set -eu
 python=$1
 "$python" -m pip install --quiet --disable-pip-version-check uv

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Fills the private environment with the packages of lock files: `scripts/venv.sh PYTHON DIR LOCKFILE...`.
-# Nothing in it depends on where the checkout lies, so both can be moved.
+# Installs the packages of lock files into the virtual environment: `scripts/venv.sh PYTHON DIR LOCKFILE...`.
+# The environment does not depend on the checkout's path, so the two can be moved together.
 set -eu
 python=$1 dir=$2
 shift 2
@@ -22,7 +22,7 @@ for lock in "$@"; do
   echo "Installing $(grep -c == "$lock") packages of $lock into $dir; this takes a while the first time …" >&2
   "$dir/bin/python" -m pip install --quiet --disable-pip-version-check --require-hashes -r "$lock"
 done
-# The checkout itself, found from the environment: an installation would write down where it lies.
+# Locate the checkout relative to the environment: an editable install would record its absolute path.
 "$dir/bin/python" -m pip uninstall --quiet --yes dnet-tui 2>/dev/null || true
 packages=$("$dir/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))')
 echo ../../../.. >"$packages/dnet-tui.pth"
@@ -34,5 +34,5 @@ if [ -L "$self" ]; then self=$(readlink -f "$self"); fi
 exec "${self%/*}/python" -P -m dnet_tui "$@"
 SCRIPT
 chmod 755 "$dir/bin/dnet-tui"
-# The compiled form is written now: without it the first start takes half a second more.
+# Compile to bytecode now; otherwise the first start takes half a second longer.
 "$dir/bin/python" -m compileall -q dnet_tui.py backends tui

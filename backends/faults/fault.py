@@ -9,7 +9,10 @@ from backends.redaction import redacted_text
 
 
 class FaultCause(StrEnum):
-    """Causes of network faults, as named in machine-readable output. They are grouped by network layer."""
+    """Causes of network faults, as named in machine-readable output.
+
+    They are grouped by network layer. The doctor lists later members first.
+    """
 
     # names
     NAME_NOT_FOUND = "name-not-found"

@@ -133,7 +133,7 @@ function find(    root, command, line, parts, count, i, name, path, process, beg
         if (network[proc "/" pid[name] "/net/dev"] == network[proc "/self/net/dev"]) pid[name] = "none"
 }
 
-# Returns the fields of reports.Counters; the cached ones if the container has used no CPU since.
+# Returns the fields of reports.ContainerCounters; the cached ones if the container has used no CPU since.
 function read(name,    usage, line, parts, count, i, bytes, device, most, periods) {
     usage = version == 1 ? first(place("cpu", name)) : after(place("cpu", name), "usage_usec") "000"
     if (usage == used[name] && usage !~ /000000$/ && now < complete[name]) return reported[name] # ticks miss short bursts

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds all that is handed out into dist/: `dist.sh PYTHON`, a Python with pip and hatchling.
+# Builds the release artifacts in dist/: `dist.sh PYTHON`, where PYTHON has pip and hatchling.
 set -euo pipefail
 umask 022
 builder=$1 here=scripts/package
@@ -9,7 +9,7 @@ name=dnet-tui-$version-linux-$machine
 folder=$PWD/dist/$name
 # The oldest glibc that the manual promises.
 glibc=2.28
-# Python is compiled once for each state of its recipe.
+# The compiled Python is cached for each version of python.sh.
 cache=${DNET_BUILD_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/dnet-tui-build}/$machine-$(sha256sum $here/python.sh | cut -c1-12)
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 
@@ -41,7 +41,7 @@ make_program() {
   "$builder" $here/licenses.py "$packages" "$cache/python/licenses" >"$folder/licenses.txt"
   (cd "$library" && rm -rf ../pkgconfig config-* ensurepip idlelib pydoc_data test tkinter turtle* venv site-packages/bin)
   find "$library" \( -name __pycache__ -o -name '*.pyi' -o -name '*.h' \) -prune -exec rm -rf {} +
-  # Libraries keep their compiled form only. Our own sources stay: some are sent to the nodes.
+  # Libraries ship as bytecode only. Our own sources are included, since some are sent to the nodes.
   local compile=("$cache/python/bin/python3" -IB -m compileall -q -j0 --invalidation-mode unchecked-hash -s "$library")
   "${compile[@]}" -b "$library"
   find "$library" -name '*.py' -delete
@@ -53,7 +53,7 @@ make_program() {
   chmod 755 "$folder/dnet-tui"
 }
 
-# Writes what the program prints: `printed PATH ARGUMENT...`.
+# Saves the program's output to a file: `printed PATH ARGUMENT...`.
 printed() { "$folder/dnet-tui" "${@:2}" | install -D -m 644 /dev/stdin "$folder/share/$1"; }
 
 make_share() {
@@ -112,7 +112,7 @@ make_program
 make_share
 tar -C dist --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -9n >"dist/$name.tar.gz"
 make_deb
-# With the tarball, these make the image.
+# The build context of the image, together with the tarball.
 cp $here/image/* dist/
 printf '%s\n' '*' '!*.sh' '!dnet-tui-*-linux-*.tar.gz' >dist/.dockerignore
 (cd dist && sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS && du -sh -- "$name" *.whl *.tar.gz *.deb)

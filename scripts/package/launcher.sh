@@ -1,7 +1,7 @@
 #!/bin/sh
 # Starts the self-contained dnet-tui, wherever it is unpacked; a link to this file works too.
 refuse() {
-  # Monitoring reads the first line of stdout, and takes 1 and 2 for answers.
+  # Monitoring systems read the first line of stdout, and treat exit codes 1 and 2 as check results.
   case " $arguments " in
   *" check "*) echo "UNKNOWN dnet-tui: $1"; exit 3 ;;
   *" doctor "*) code=3 ;;
@@ -22,7 +22,7 @@ case $self in */*) ;; *) self=./$self ;; esac
 if [ -L "$self" ]; then self=$(readlink -f "$self"); fi
 python=${self%/*}/python/bin/dnet-tui
 
-# Whether it runs here is asked of the loader, which takes a millisecond; the cause is only looked for if it does not.
+# Checking that the interpreter starts takes a millisecond. The cause is diagnosed only if it does not.
 if ! output=$("$python" -V 2>&1); then
   [ -e "$python" ] || refuse "the folder python beside $self is missing; unpack the whole tarball, and link to this file"
   [ "$(uname -sm)" = "Linux @MACHINE@" ] || refuse "this build is for Linux @MACHINE@, not for $(uname -sm)"

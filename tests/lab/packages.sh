@@ -1,7 +1,7 @@
 #!/bin/sh
 # Install what the lab needs from Debian's or Ubuntu's own packages, and fetch
-# its engines. Run as root; does nothing (and asks the network nothing) when all
-# is there already.
+# its engines. Run as root. Does nothing, and needs no network, if everything
+# is already installed.
 set -eu
 
 policy=/usr/sbin/policy-rc.d

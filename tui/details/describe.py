@@ -37,7 +37,7 @@ _DETAILS: dict[Kind, Callable[..., Detail]] = {
 def describe(key: Key, ctx: RenderContext, width: int, extra: ContainerDetail | None = None) -> Detail | None:
     """Returns an object's full description at ``width`` cells, or ``None`` if it is not in the snapshot.
 
-    ``extra`` is a container's inspect result (``backends.wire.container_detail``).
+    ``extra`` is a container's inspect result (``backends.wire.detail.container_detail``).
     """
     obj, cells = get(ctx.snapshot, key), min(width, MAX_TEXT_WIDTH)
     if isinstance(obj, Container):

@@ -1,7 +1,7 @@
 """Formats the cells of plain-text tables from the same records as the JSON output.
 
-``TableSpec.printed`` selects the columns. No cell is empty and only the last may contain spaces, so that ``awk`` can
-split the columns.
+``TableSpec.cli_columns`` selects the columns. No cell is empty and only the last may contain spaces, so that ``awk``
+can split the columns.
 """
 
 from __future__ import annotations

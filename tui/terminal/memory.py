@@ -33,8 +33,8 @@ class _ScreenRow(Struct):
 class ScreenMemory:
     """Remembers what the terminal shows, so that only changed cells are sent to it.
 
-    Pass every frame of output to :meth:`note` in order. :meth:`changes` returns the output to send, and can be called
-    after any frame.
+    Pass every frame of output to :meth:`add_frame` in order. :meth:`changes` returns the output to send, and can be
+    called after any frame.
     """
 
     def __init__(self, erases: bool = False) -> None:

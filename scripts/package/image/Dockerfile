@@ -7,7 +7,7 @@ COPY dnet-tui-*-linux-*.tar.gz /tmp/
 RUN mkdir /dnet-tui && tar -xzf /tmp/dnet-tui-*-linux-"$(uname -m)".tar.gz -C /dnet-tui --strip-components 1
 
 FROM $BASE
-# The docker CLI reads compose files, ssh its configuration; nano is the editor. A base that has all needs no network.
+# The docker CLI parses compose files, and ssh its configuration; nano is the editor. If the base has them, nothing is fetched.
 RUN packages="ca-certificates docker-cli libcap2-bin nano openssh-client tzdata"; \
     dpkg -s $packages >/dev/null 2>&1 || { \
       apt-get update && apt-get install -y --no-install-recommends $packages && rm -rf /var/lib/apt/lists/*; }
@@ -20,6 +20,6 @@ COPY entrypoint.sh in-docker.sh /usr/lib/dnet-tui/
 # with --read-only or --user.
 RUN ln -s ../lib/dnet-tui/dnet-tui /usr/bin/dnet-tui && rm -f /etc/localtime && ln -sf /dev/shm/dnet-tui-passwd /etc/passwd
 LABEL org.opencontainers.image.title=dnet-tui org.opencontainers.image.licenses=MIT
-# Until entrypoint.sh has looked, the container has no part of the host.
+# No host resource counts as available until entrypoint.sh has detected it.
 ENV LANG=C.UTF-8 DNET_TUI_CONTAINER=nothing
 ENTRYPOINT ["/bin/sh", "/usr/lib/dnet-tui/entrypoint.sh"]

@@ -1,19 +1,19 @@
 #!/bin/sh
-# Starts dnet-tui in its image: finds the parts of the host that `docker run` has brought (backends/own_container.py),
-# and becomes the owner of the home folder, so that files stay theirs and SSH logs in under their name.
+# Starts dnet-tui in its image. Detects the host resources that `docker run` provides (backends/own_container.py), and
+# switches to the owner of the home directory, so that files keep their owner and SSH logs in as that user.
 if [ "$*" = script ]; then exec cat /usr/lib/dnet-tui/in-docker.sh; fi
 
-# Docker finds no user in the image, and takes / for the home folder.
+# Docker sets HOME to / for a user that the image does not know.
 [ "$HOME" != / ] || export HOME=/root
 
 mounted() { [ "$(findmnt -n -o TARGET -T "$1" 2>/dev/null || echo /)" != / ]; }
 differs() { [ "$(readlink "/proc/1/ns/$1")" != "$(readlink "/proc/self/ns/$1")" ]; }
 on_host() { [ "$may_enter" ] && /usr/libexec/dnet-tui-nsenter --all --no-fork --target 1 "$@" 2>/dev/null; }
 
-# The first word only says that this is the image.
+# The first item only marks that the program runs in the image.
 socket=/var/run/docker.sock parts=image may_enter=
 [ -S $socket ] && parts="$parts socket"
-# The host's name proves nothing: --hostname gives it, too.
+# A matching host name is not enough, since --hostname can set it.
 if [ -d /sys/class/net/docker0 ] || [ -d /sys/class/net/docker_gwbridge ]; then
   parts="$parts network" may_enter=yes
   if differs mnt && ! differs net && on_host true; then parts="$parts processes"; else may_enter=; fi
