@@ -347,7 +347,7 @@ def _remedies(
         if c.equal and others and c.key.lower().startswith("node.labels."):
             label = f"{c.key[len('node.labels.') :]}={c.value}"
             command = command_line("docker node update --label-add", label, others[0].name)
-            remedies.append(Remedy("label another node", command))
+            remedies.append(Remedy("add the label to a node", command))
         if others:
             command = command_line("docker service update --constraint-rm", c.text, service.name)
             remedies.append(Remedy("remove the constraint", command))

@@ -9,7 +9,7 @@ from dataclasses import replace
 from backends.faults.fault import FaultCause
 from backends.faults.rules import faults
 from backends.state.relations import relations
-from backends.state.wording import listing, plural
+from backends.state.wording import listing
 from backends.trace import client, names, network, outside, path, target
 from backends.trace.ends import TraceEndpoint
 from backends.trace.evidence import Evidence
@@ -90,9 +90,8 @@ def _summary(draft: TraceReport) -> str:
     if fault is not None:
         return fault.message
     if draft.verdict is TraceVerdict.REACHED:
-        replicas = (
-            f", from all {plural(len({one.source for one in draft.paths}), 'replica')}" if len(draft.paths) > 1 else ""
-        )
+        sources = len({one.source for one in draft.paths})
+        replicas = "" if sources < 2 else ", from both replicas" if sources == 2 else f", from all {sources} replicas"
         slow = max((hop.ms for one in draft.paths for hop in one.hops if hop.name == path.VXLAN), default=0.0)
         delay = f", slowly: a round trip takes {slow:.0f} ms" if slow > _SLOW else ""
         return f"{draft.source} reaches {draft.target}{replicas}{delay}."

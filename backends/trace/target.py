@@ -49,6 +49,8 @@ def check_task(pair: Pair) -> HopOutcome:
             node=node,
         )
         return failed(TASK, fault)
+    if pair.b is not None and pair.target.key != service.key:
+        return passed(TASK, f"running on {pair.node(pair.b)}")
     if pair.b is not None:
         desired = [task for task in tasks if task.desired_state == "running"]
         running = count_of(len(pair.target.endpoints), len(desired), "running")

@@ -20,8 +20,6 @@ from tui.look.symbols import sym
 from tui.text.fit import cut_line, line_width, wrap
 from tui.text.span import BLANK, Line, line
 
-#: Maximum rows of rescheduled services, and of changed values.
-MAX_ROWS = 8
 #: Width of the label column, in cells.
 LABEL_WIDTH = 12
 #: Minimum width for tables with all of their columns.
@@ -99,16 +97,16 @@ def _quorum(change: QuorumChange, cells: int) -> list[Line]:
     return [BLANK, *grid(("", "MANAGERS", "NEEDED", "CAN LOSE"), rows, cells, "llll")]
 
 
-_EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("some move", "warn")}
+_EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("may move", "warn")}
 
 
 def _changes(values: Sequence[ChangedValue], cells: int) -> list[Line]:
     """Renders a table of the settings that a plan changes: old value, new value and effect on tasks."""
     if not values:
         return []
-    rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in values[:MAX_ROWS]]
+    rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in values]
     out = section("Changes", plural(len(values), "value"), cells)
-    return [*out, *_value_grid(("VALUE", "FROM → TO", "TASKS"), rows, cells), *_more(len(values))]
+    return [*out, *_value_grid(("SETTING", "FROM → TO", "TASKS"), rows, cells)]
 
 
 #: The cells of a row, and a line of the whole width below it.
@@ -149,11 +147,10 @@ def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
     if not volumes:
         return []
     rows: list[tuple[str | Line, ...]] = [
-        (volume.name[:12] or "name unknown", mounted_at(volume), ((when_deleted(volume), "err"),))
-        for volume in volumes[:MAX_ROWS]
+        (volume.name[:12] or "name unknown", mounted_at(volume), ((when_deleted(volume), "err"),)) for volume in volumes
     ]
     out = section("Anonymous volumes", plural(len(volumes), "volume"), cells)
-    return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr"), *_more(len(volumes))]
+    return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr")]
 
 
 #: Symbol and tone for each planned service outcome.
@@ -175,17 +172,11 @@ def _services(services: Sequence[ServiceChange], cells: int) -> list[Line]:
         quiet = "muted" if service.action is DeployAction.UNCHANGED else ""
         name = line((f"{mark} ", tone), (service.name, quiet or "strong bold"))
         rows.append(((name, ((service.action, quiet),), ((service.tasks, "warn" if service.stops else "muted"),)), ""))
-        for value in service.values[:MAX_ROWS]:
+        for value in service.values:
             lost: Line = ((f"{sym('look')} changed since deploy", "warn"),) if value.manually_changed else BLANK
             rows.append(_value_row(value, "    ", lost, cells))
-        if len(service.values) > MAX_ROWS:
-            rows.append(((((f"    {len(service.values) - MAX_ROWS} more", "muted"),), "", ""), ""))
     out = section("Services", "only these changes are applied", cells)
     return [*out, *_value_grid(("SERVICE", "FROM → TO", "TASKS"), rows, cells)]
-
-
-def _more(count: int) -> list[Line]:
-    return [((f"{count - MAX_ROWS} more", "muted"),)] if count > MAX_ROWS else []
 
 
 def _moves(effects: Drain, cells: int) -> list[Line]:
@@ -194,7 +185,7 @@ def _moves(effects: Drain, cells: int) -> list[Line]:
     wide = cells >= FULL_TABLE_WIDTH
     heads = ("SERVICE", "TASKS", *(("MAY RUN ON",) if wide else ()), "LIKELY", "DOWNTIME", "NOTE")
     rows: list[tuple[str | Line, ...]] = []
-    for moved in effects.moved[:MAX_ROWS]:
+    for moved in effects.moved:
         row: list[str | Line] = [((moved.service.name, "strong"),), str(len(moved.tasks))]
         if wide:
             row.append(listing(moved.destinations, 3) if moved.destinations else "")
@@ -205,7 +196,7 @@ def _moves(effects: Drain, cells: int) -> list[Line]:
         rows.append((*row, likely, ((moved.downtime, tone),), _note(moved)))
     out = section("Rescheduled tasks", "estimate: the scheduler decides", cells)
     out += grid(heads, rows, cells, "lr" + "l" * (len(heads) - 2), "mr" + "r" * (len(heads) - 2))
-    return [*out, *_more(len(effects.moved))]
+    return out
 
 
 def _note(moved: DisplacedTasks) -> Line:

@@ -393,7 +393,7 @@ def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
     rows = command_lines(text, cells)
     if len(rows) > max_rows:
-        more = f" … {len(rows) - max_rows} more rows"
+        more = f" … {plural(len(rows) - max_rows, 'more row')}"
         rows = [*rows[: max_rows - 1], line(*cut_line(rows[max_rows - 1], max(8, cells - len(more))), (more, "faint"))]
     return rows
 

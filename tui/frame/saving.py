@@ -28,8 +28,12 @@ def save_text(text: str, name: str, arguments: Sequence[str], now: float) -> tup
         path = new_path(name, now)
     try:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(descriptor, "w", encoding="utf-8", errors="replace") as file:
-            file.write(text)
+        try:
+            with os.fdopen(descriptor, "w", encoding="utf-8", errors="replace") as file:
+                file.write(text)
+        except OSError:
+            path.unlink()  # a partial file would block the retry
+            raise
     except FileExistsError:
         return f"{path} already exists; choose another file with :save PATH.", True
     except OSError as error:

@@ -96,6 +96,6 @@ STACKS: TableSpec[Stack] = TableSpec(
     record=_record,
     cli_columns="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,
-    empty=("No stacks in this swarm yet.", "docker stack deploy -c FILE NAME deploys one."),
+    empty=("No stacks in this swarm yet.", "Press n to deploy one, like docker stack deploy."),
     needs=frozenset({Kind.SERVICE, Kind.NETWORK}),
 )

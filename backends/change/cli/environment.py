@@ -73,7 +73,7 @@ class CommandEnvironment:
             return self.read_file(path)
         except OSError as error:
             reason = (error.strerror or str(error)).lower()
-            raise refuse(f"open {path}: {reason}", flag, "the path of a readable file") from error
+            raise refuse(f"open {path}: {reason}", flag, "use the path of a readable file") from error
 
     def text(self, path: str, flag: str) -> str:
         """Reads the UTF-8 file given with ``flag``. Raises ``BadCommand``."""

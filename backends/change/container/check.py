@@ -67,7 +67,7 @@ def rename(request: ContainerRename, snapshot: Snapshot, context: CheckContext) 
         yield warning(message, "CONTAINER", "disconnect it first, then reconnect it")
     own = (other for other in snapshot.containers.values() if other.node_id in ("", snapshot.node_id))
     if any(other.name == request.new_name.removeprefix("/") for other in own):
-        yield error(f"{request.new_name} is already in use on this node.", "NEW_NAME", "another name")
+        yield error(f"{request.new_name} is already in use on this node.", "NEW_NAME", "use another name")
 
 
 def _is_overlay(network_id: str, snapshot: Snapshot) -> bool:

@@ -96,7 +96,9 @@ class ContainerRename(SingleTargetRequest):
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:
         if not all(arguments):
-            raise refuse("Neither old nor new names may be empty", "NEW_NAME", "the name of a container, and a new one")
+            raise refuse(
+                "Neither old nor new names may be empty", "NEW_NAME", "use the name of a container, and a new one"
+            )
         return cls(name=arguments[0], new_name=arguments[1], options=options)
 
 

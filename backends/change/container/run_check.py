@@ -25,7 +25,7 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
     own = [container for container in snapshot.containers.values() if container.node_id in ("", snapshot.node_id)]
     yield from valid_name(name, "name") if name else ()
     if name and any(container.name == name for container in own):
-        yield error(f"A container named {name} already exists on this node.", "name", "another name")
+        yield error(f"A container named {name} already exists on this node.", "name", "use another name")
     policy = options.text("restart").partition(":")[0]
     if policy not in ("", "no", "always", "unless-stopped", "on-failure"):
         yield error(f"invalid restart policy: unknown policy '{policy}'", "restart", request.flags["restart"].type.hint)
@@ -43,7 +43,9 @@ def check(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) -
     for port, protocol in requested_ports(request):
         if (port, protocol) in taken:
             node_name = snapshot.node_name(snapshot.node_id) if snapshot.nodes else "this node"
-            yield error(f"Port {port} on {node_name} is in use by {taken[port, protocol]}.", "publish", "another port")
+            yield error(
+                f"Port {port} on {node_name} is in use by {taken[port, protocol]}.", "publish", "use another port"
+            )
 
 
 def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnostic]:
@@ -58,7 +60,7 @@ def _networks(request: ContainerCreate, snapshot: Snapshot) -> Iterator[Diagnost
             yield error(f"network {name} not found", "network", did_you_mean(name, attachable))
         elif network is not None and network.is_swarm and not network.attachable:
             message = f"{name} accepts only service tasks: it was created without --attachable."
-            yield error(message, "network", "another network")
+            yield error(message, "network", "use another network")
 
 
 def accepts_containers(network: Network) -> bool:

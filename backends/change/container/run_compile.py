@@ -108,7 +108,7 @@ def new_container(request: ContainerCreate, env: CommandEnvironment) -> Spec:
     if errors:
         raise BadCommand(*errors)
     if host["AutoRemove"] and host["RestartPolicy"]["Name"] not in ("", "no"):
-        raise refuse("conflicting options: cannot specify both --restart and --rm", "restart", "one or the other")
+        raise refuse("conflicting options: cannot specify both --restart and --rm", "restart", "use one or the other")
     if not isinstance(request, ContainerRun):
         streams = flag_values.get("attach", ("stdout", "stderr"))
         body |= {"AttachStdout": "stdout" in streams, "AttachStderr": "stderr" in streams}
@@ -209,7 +209,7 @@ def _security_option(text: str, env: CommandEnvironment) -> str:
         profile = json.loads(env.text(value, "security-opt"))
     except ValueError as error:
         message = f"compacting json for seccomp profile ({value}) failed: {error}"
-        raise refuse(message, "security-opt", "a file with a seccomp profile") from None
+        raise refuse(message, "security-opt", "use a file with a seccomp profile") from None
     return f"seccomp={json.dumps(profile, separators=(',', ':'), ensure_ascii=False)}"
 
 
@@ -240,14 +240,14 @@ def _fill_networks(body: Spec, host: Spec, flag_values: FlagValues, env: Command
             continue
         if first.get(key):
             message = f"conflicting options: cannot specify both --{flag} and per-network {label}"
-            raise refuse(message, flag, "one or the other")
+            raise refuse(message, flag, "use one or the other")
         first[key] = value
     if is_user_defined(first["Target"]):
         assign(first, "Links", list(flag_values.get("link", ())))
     names = [str(network["Target"]) for network in (first, *others)]
     for number, attachment in enumerate((first, *others)):
         if not names[number].strip():
-            raise refuse("no name set for network", "network", "the name of a network")
+            raise refuse("no name set for network", "network", "use the name of a network")
         if names[number] in names[:number]:
             raise refuse(f'network "{names[number]}" is specified multiple times', "network", "list each network once")
         if attachment.get("Aliases") and not is_user_defined(names[number]):
@@ -312,11 +312,11 @@ def _id_file(typed_path: str, env: CommandEnvironment) -> str:
     path = env.absolute(typed_path)
     if os.path.lexists(path):
         message = f"container ID file found, make sure the other container isn't running or delete {typed_path}"
-        raise refuse(message, "cidfile", "a file that does not exist yet")
+        raise refuse(message, "cidfile", "use a file that does not exist yet")
     folder = os.path.dirname(path)
     if not (os.path.isdir(folder) and os.access(folder, os.W_OK | os.X_OK)):
         raise refuse(
-            f"failed to create the container ID file: cannot write to {folder}", "cidfile", "another directory"
+            f"failed to create the container ID file: cannot write to {folder}", "cidfile", "use another directory"
         )
     return path
 

@@ -105,7 +105,7 @@ def content_of(request: DataCreate, env: CommandEnvironment) -> bytes:
     source = "The text" if request.content else "STDIN" if request.file == "-" else request.file
     content = request.content or (env.read_input() if request.file == "-" else env.file(request.file, "FILE"))
     if not content:
-        raise refuse(f"error reading from {source}: data is empty", "FILE", "a file that is not empty")
+        raise refuse(f"error reading from {source}: data is empty", "FILE", "use a file that is not empty")
     limit = LIMITS[request.noun]
     if len(content) >= limit * 1024:
         size = f"{len(content) / 1024:,.0f} KiB"
@@ -130,7 +130,7 @@ def _check_name(request: DataCreate, snapshot: Snapshot, context: CheckContext) 
     yield from check_data_name(request.name, flag)
     existing = snapshot.secrets if request.noun == "secret" else snapshot.configs
     if any(item.name == request.name for item in existing.values()):
-        yield error(f"{request.noun} {request.name} already exists", flag, "another name")
+        yield error(f"{request.noun} {request.name} already exists", flag, "use another name")
 
 
 def _plan_create(request: DataCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

@@ -127,7 +127,7 @@ async def remove(request: ImageRemove, recorder: Recorder, env: CommandEnvironme
     tail = f"?{urlencode(params)}" if params else ""
     for name in request.names:
         if not name.strip():
-            raise refuse("invalid image name or ID: value is empty", "IMAGE", "the name of an image")
+            raise refuse("invalid image name or ID: value is empty", "IMAGE", "use the name of an image")
         recorder.write("DELETE", f"/images/{image_segments(name)}{tail}", missing_ok=request.options.flag("force"))
 
 

@@ -49,10 +49,10 @@ def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) ->
         source = relations(snapshot).network(options.text("config-from"))
         if source is None and Kind.NETWORK in snapshot.listed:
             message = f"There is no config-only network {options.text('config-from')}."
-            yield error(message, "config-from", "a network created with --config-only on each node")
+            yield error(message, "config-from", "use a network created with --config-only on each node")
         elif source is not None and not source.config_only:
             message = f"{source.name} is not a config-only network."
-            yield error(message, "config-from", "a network created with --config-only")
+            yield error(message, "config-from", "use a network created with --config-only")
     if driver == "bridge" and "attachable" in options:
         yield note("Containers can always be connected to a bridge: --attachable is for overlays.", "attachable")
 
@@ -66,9 +66,9 @@ def _name(name: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diagnost
     if not name.strip():
         yield error("invalid name: name is empty", "NETWORK", "such as front")
     elif name in PREDEFINED:
-        yield error(f"operation is not permitted on predefined {name} network", "NETWORK", "another name")
+        yield error(f"operation is not permitted on predefined {name} network", "NETWORK", "use another name")
     elif any(n.name == name and n.node_id in ("", snapshot.node_id) for n in snapshot.networks.values()):
-        yield error(f"network with name {name} already exists", "NETWORK", "another name")
+        yield error(f"network with name {name} already exists", "NETWORK", "use another name")
     elif swarm_scope:
         yield from check_name(name, "NETWORK")
 
@@ -114,7 +114,7 @@ def _subnets(
     if not requested and not options.flag("config-only") and not options.text("config-from"):
         if options.text("driver") in ("macvlan", "ipvlan"):
             message = "Without a subnet, it gets addresses that do not belong to the parent interface's network."
-            yield warning(message, "subnet", "the subnet of the parent's network")
+            yield warning(message, "subnet", "use the subnet of the parent's network")
         yield from _pool(overlay, swarm_scope, snapshot, used)
     for text in requested:
         subnet = subnets.read(text)
@@ -125,7 +125,7 @@ def _subnets(
             yield error(f"invalid subnet {text}: it should be {subnet}", "subnet", str(subnet))
         if overlay and subnet.version == 4 and subnet.prefixlen > 29:
             holds = max(0, subnet.num_addresses - 3)
-            yield warning(f"{subnet} has room for only {plural(holds, 'address', 'addresses')}.", "subnet", "a /24")
+            yield warning(f"{subnet} has room for only {plural(holds, 'address', 'addresses')}.", "subnet", "use a /24")
         if overlay and subnet.version == 4 and subnet.prefixlen < 24:
             yield note(
                 f"{subnet} is larger than a /24: Docker advises against that for services with virtual IPs.",
@@ -306,11 +306,11 @@ def connect(request: NetworkConnect, snapshot: Snapshot, context: CheckContext) 
         return
     if network.name in ("host", "none"):
         yield error(
-            f"A container cannot be connected to {network.name}, only created on it.", "NETWORK", "another network"
+            f"A container cannot be connected to {network.name}, only created on it.", "NETWORK", "use another network"
         )
     if network.is_swarm and not network.attachable:
         message = f"network {network.name} not manually attachable"
-        yield error(message, "NETWORK", "a network created with --attachable, or a service on it")
+        yield error(message, "NETWORK", "use a network created with --attachable, or a service on it")
     if container is not None:
         yield from _check_container(container, network, snapshot)
     yield from _addresses(request, network, snapshot)
@@ -327,7 +327,7 @@ def _check_container(container: Container, network: Network, snapshot: Snapshot)
     if container.network_mode in ("host", "none") or container.network_mode.startswith("container:"):
         message = f"{container.name} shares the network of {container.network_mode.replace('container:', 'container ')}"
         yield error(
-            f"{message} and cannot be connected to another.", "CONTAINER", "a container with its own network stack"
+            f"{message} and cannot be connected to another.", "CONTAINER", "use a container with its own network stack"
         )
     if container.service_name:
         yield warning(
@@ -366,7 +366,9 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
         yield error("Aliases only work on user-defined networks, not on bridge.", "alias", "leave it empty")
     use = relations(snapshot).addresses(network)
     if use.size is not None and not use.free and not use.estimated and not options.text("ip"):
-        yield warning(f"{network.name} is full: all {use.size:,} addresses are in use.", "NETWORK", "another network")
+        yield warning(
+            f"{network.name} is full: all {use.size:,} addresses are in use.", "NETWORK", "use another network"
+        )
     yield from _aliases(request, network, snapshot)
 
 
@@ -382,7 +384,7 @@ def _aliases(request: NetworkConnect, network: Network, snapshot: Snapshot) -> I
         if services or others:
             owners = listing([*services, *others], 3)
             yield warning(
-                f"{alias} already refers to {owners}: the name would resolve to either.", "alias", "another name"
+                f"{alias} already refers to {owners}: the name would resolve to either.", "alias", "use another name"
             )
 
 

@@ -77,7 +77,7 @@ def ipam_configs(options: OptionSet) -> list[Spec]:
             raise refuse(f"no matching subnet for aux-address {text}: it has no address", "aux-address", "NAME=ADDRESS")
         matching = [subnet for subnet in configs if _within(address, subnet)]
         if not matching:
-            raise refuse(f"no matching subnet for aux-address {address}", "aux-address", "an address in a --subnet")
+            raise refuse(f"no matching subnet for aux-address {address}", "aux-address", "use an address in a --subnet")
         for subnet in matching:
             configs[subnet].setdefault("AuxiliaryAddresses", {})[name] = address
     return list(configs.values())
@@ -89,7 +89,7 @@ def _assign_to_subnets(
     for value in values:
         matching = [subnet for subnet in configs if _within(value, subnet)]
         if not matching:
-            raise refuse(f"no matching subnet for {noun} {value}", flag, "one within a --subnet")
+            raise refuse(f"no matching subnet for {noun} {value}", flag, "use one within a --subnet")
         for subnet in matching:
             present = configs[subnet].get(key)
             if present:

@@ -1,4 +1,4 @@
-"""Detects when another client overwrites the values of a change during its rollout."""
+"""Detects when a later change overwrites the values of a change during its rollout."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.state.wording import listing
 
 
 class OverwriteCheck:
-    """Detects that another client has overwritten a change, by inspecting each changed service or node whenever its
+    """Detects that a change has been overwritten, by inspecting each changed service or node whenever its
     version increases.
     """
 
@@ -33,7 +33,7 @@ class OverwriteCheck:
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
-        """Returns a message that names the values another client has overwritten; empty if there are none.
+        """Returns a message that names the overwritten values; empty if there are none.
 
         With ``final``, inspects the objects even if the snapshot shows no newer version.
         """
@@ -48,10 +48,7 @@ class OverwriteCheck:
             except BackendError:
                 continue  # the watch reports removed objects and unreachable engines
             if lost := overwritten(target, inspected):
-                return (
-                    f"Someone else changed {target.name or current.name} in the meantime and overwrote: "
-                    f"{listing(lost)}."
-                )
+                return f"A later change to {target.name or current.name} overwrote: {listing(lost)}."
         return ""
 
 

@@ -187,7 +187,7 @@ _LABELS: Mapping[Path, str] = {
     (*CONTAINER, "Ulimits"): "ulimit",
     (*CONTAINER, "Hosts"): "host entry",
     (*CONTAINER, "Groups"): "group",
-    (*CONTAINER, "CapabilityAdd"): "added capability",
+    (*CONTAINER, "CapabilityAdd"): "capability",
     (*CONTAINER, "CapabilityDrop"): "dropped capability",
     (*CONTAINER, "DNSConfig", "Nameservers"): "DNS server",
     (*CONTAINER, "DNSConfig", "Search"): "DNS search domain",

@@ -68,7 +68,9 @@ def _check_spec(checked: CheckedService, snapshot: Snapshot, api_version: str) -
     yield from _log_driver(checked, snapshot)
     yield from _placement(checked, snapshot)
     for message in ignored_settings(checked.spec, checked.service, snapshot):
-        yield warning(message, checked.flag("constraint"), "a constraint that excludes old engines, or upgrade them")
+        yield warning(
+            message, checked.flag("constraint"), "use a constraint that excludes old engines, or upgrade them"
+        )
 
 
 def _identity(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
@@ -76,7 +78,7 @@ def _identity(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnosti
     if name:
         yield from check_name(name, "name")
         if any(s.name == name and s.id != checked.service.id for s in snapshot.services.values()):
-            yield error(f"service {name} already exists", "name", "another name, or docker service update")
+            yield error(f"service {name} already exists", "name", "use another name, or docker service update")
     image = str(nested(checked.spec, *CONTAINER, "Image") or "")
     image = image.partition("@")[0] or image
     problem = reference_error(image)
@@ -173,7 +175,7 @@ def _addresses(service: Service, network: Network, snapshot: Snapshot, flag: str
     needed = count + 1 if before is None else count - (before.replicas or 0)
     if free is not None and needed > free:
         message = f"{network.name} has {plural(free, 'free address', 'free addresses')}, and {needed} are needed."
-        yield warning(f"{message} The remaining tasks would wait.", flag, "a network with a larger subnet")
+        yield warning(f"{message} The remaining tasks would wait.", flag, "use a network with a larger subnet")
 
 
 def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> Iterator[Diagnostic]:
@@ -194,7 +196,7 @@ def _mounts(checked: CheckedService, snapshot: Snapshot, api_version: str) -> It
             yield error(f"invalid mount target, must be an absolute path: {target}", flag, f"/{target.lstrip('./')}")
         if kind == "bind" and not source.startswith(_ABSOLUTE):
             text = f"{source or 'An empty source'} is not an absolute path: no task would start."
-            yield error(text, flag, "an absolute path, such as /srv/data")
+            yield error(text, flag, "use an absolute path, such as /srv/data")
         elif kind == "bind" and several:
             yield note(f"{source} must exist on every node that runs a task.", flag)
         elif kind == "volume" and source and not _VOLUME.fullmatch(_TEMPLATE.sub("00", source)):

@@ -158,11 +158,11 @@ def _target(attachment: Spec) -> str:
 async def _network_id(name: str, recorder: Recorder, flag: str) -> str:
     name = name.strip()
     if not name:
-        raise refuse("invalid network name or ID: value is empty", flag, "the name of a network")
+        raise refuse("invalid network name or ID: value is empty", flag, "use the name of a network")
     try:
         network = await recorder.get(f"/networks/{segment(name)}{query(scope='swarm')}")
     except NotFound as error:
-        raise refuse(error.original, flag, "the name of a swarm network") from error
+        raise refuse(error.original, flag, "use the name of a swarm network") from error
     return str(network.get("Id", ""))
 
 

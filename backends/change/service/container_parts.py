@@ -106,7 +106,9 @@ class HealthPart:
     def _write(self, build: Build, flag_values: FlagValues, flags: Sequence[str]) -> None:
         if last(flag_values, "no-healthcheck"):
             if flags:
-                raise refuse("--no-healthcheck conflicts with --health-* options", "no-healthcheck", "one or the other")
+                raise refuse(
+                    "--no-healthcheck conflicts with --health-* options", "no-healthcheck", "use one or the other"
+                )
             build.container["Healthcheck"] = {"Test": ["NONE"]}
         elif flags or build.updating:
             check = ensure_dict(build.container, "Healthcheck")

@@ -40,7 +40,7 @@ class ConvergenceState(StrEnum):
     GONE = "gone"
     """The service was removed in the meantime."""
     OVERWRITTEN = "overwritten"
-    """Another client overwrote the values that the change set."""
+    """A later change overwrote the values that this one set."""
     LOST = "lost"
     """The engine has not responded for a long time, so the state is unknown."""
 

@@ -183,7 +183,7 @@ class ReferencePart:
             if files[i] in files[:i]:
                 name = reference[self.name]
                 message = f"duplicate {self.flag} target for {name} not allowed"
-                raise refuse(message, self.flag, f"another target, as source={name},target=NAME")
+                raise refuse(message, self.flag, f"use another target, as source={name},target=NAME")
         pending = build.references[self.flag]
         # Insert before the credential spec's references, which are resolved last.
         at = sum(1 for reference in pending if "Runtime" not in reference)

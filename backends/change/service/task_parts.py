@@ -148,7 +148,7 @@ class GenericResourcePart:
             # The CLI also fails on a kind that it has just removed.
             if kind not in present or removed.count(kind) > 1:
                 message = f"could not find generic-resource `{kind}` to remove it"
-                raise refuse(message, "generic-resource-rm", "a resource that the service has")
+                raise refuse(message, "generic-resource-rm", "use a resource that the service has")
         by_kind = {_kind(resource): resource for resource in [*before, *_resources(added)]}
         after = [resource for kind, resource in by_kind.items() if kind not in removed]
         if not same_members(before, after):

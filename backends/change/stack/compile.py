@@ -189,7 +189,7 @@ async def _record_writes(
         body, kind = as_object(call.body), collection.removesuffix("s")
         if rest == "create" and str(body.get("Name")) in taken.get(collection, ()):
             message = f"{kind} {body['Name']} already exists and is not part of this stack"
-            raise refuse(message, "STACK", "another name for the stack")
+            raise refuse(message, "STACK", "use another name for the stack")
         if not rest.endswith("/update"):
             makes = placeholder_id(call) if rest == "create" else ""
             services.pop(rest, None)
@@ -360,4 +360,4 @@ async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironme
                     "DELETE", f"/{collection}/{segment(str(item.get('ID') or item.get('Id')))}", missing_ok=True
                 )
         if not count:
-            raise refuse(f"Nothing found in stack: {name}", "STACK", "the name of a stack")
+            raise refuse(f"Nothing found in stack: {name}", "STACK", "use the name of a stack")

@@ -11,7 +11,7 @@ import copy
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
@@ -64,15 +64,18 @@ class ExportedStack:
     def write(self, path: Path) -> None:
         """Writes the compose file to ``path`` and the config files next to it, readable only by this user.
 
-        Raises ``OSError``; ``FileExistsError`` is raised before anything is written.
+        Raises ``OSError``, such as ``FileExistsError``, and then leaves no new file behind.
         """
         files = {path: self.text.encode()} | {path.parent / name: data for name, data in self.files.items()}
         for target in files:
             if target.exists():
                 raise FileExistsError(17, "File exists", str(target))
-        for target, data in files.items():
-            target.touch(0o600, exist_ok=False)
-            target.write_bytes(data)
+        with ExitStack() as cleanup:
+            for target, data in files.items():
+                target.touch(0o600, exist_ok=False)
+                cleanup.callback(target.unlink, missing_ok=True)
+                target.write_bytes(data)
+            cleanup.pop_all()
 
 
 async def compose_file(recorder: Recorder, stack: str) -> ExportedStack:

@@ -109,7 +109,7 @@ async def _create(request: VolumeCreate, recorder: Recorder, env: CommandEnviron
 def _check_create(request: VolumeCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     existing = find_volume(snapshot, request.name)
     if request.name and existing is not None and existing.node_id in ("", snapshot.node_id):
-        yield error(f"Volume {request.name} already exists{on_node(snapshot)}.", "VOLUME", "another name")
+        yield error(f"Volume {request.name} already exists{on_node(snapshot)}.", "VOLUME", "use another name")
 
 
 def _plan_create(request: VolumeCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -326,6 +327,13 @@ def test_stack_is_exported_as_a_compose_file(tmp_path: Path) -> None:
     with pytest.raises(FileExistsError):
         exported.write(tmp_path / "b.yaml")
     assert not (tmp_path / "b.yaml").exists()
+
+
+def test_failed_export_leaves_no_file(tmp_path):
+    exported = replace(_export_with(), files={"missing/x.config": b"hi"})
+    with pytest.raises(FileNotFoundError):
+        exported.write(tmp_path / "a.yaml")
+    assert list(tmp_path.iterdir()) == []
 
 
 def _export_with(**fields: Any) -> ExportedStack:

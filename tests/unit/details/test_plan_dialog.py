@@ -179,11 +179,16 @@ def test_added_and_removed_values_take_one_row(flags, expected):
     assert any(" ".join(plain(row).split()).startswith(expected) for row in plan_rows(plan, 72))
 
 
+def test_plan_lists_every_changed_value():
+    plan = planned(f"service update {' '.join(f'--env-add V{n}=x' for n in range(20))} web")
+    assert sum("env V" in plain(row) and "none → x" in plain(row) for row in plan_rows(plan, 72)) == 20
+
+
 def test_plan_shows_errors_and_notes() -> None:
     # THEN a dry run of what would be refused says so
     plan = planned("service create --name web --mount source=data,target=/d -p 8080:80 nginx")
     text = "\n".join(plain(row) for row in plan_rows(plan, 98))
-    assert "✗ service web already exists; another name, or docker service update." in text
+    assert "✗ service web already exists; use another name, or docker service update." in text
     assert "✗ 8080 is published by" in text
     assert "Each node has its own volume data" in text
 

@@ -527,6 +527,13 @@ def test_findings_come_worst_first() -> None:
     assert problems[2].message.startswith("0 of 1 replicas; no suitable node: ")
 
 
+@pytest.mark.parametrize(("state", "suggested"), [("completed", True), ("rollback_completed", False)])
+def test_rollback_is_not_suggested_after_a_rollback(state, suggested):
+    service = replace(WORKER, replicas=2, update=UpdateStatus(state=state, started=NOW - 30))
+    (finding,) = findings(cluster(service, running(1), failed(2, NOW - 20, since=NOW - 20)), NOW)
+    assert ("rollback" in finding.suggestions) is suggested
+
+
 def test_a_lost_quorum_is_the_first_finding() -> None:
     problems = findings(cluster(manager("m1"), manager("m2"), manager("m3"), error="no leader at all"), NOW)
     assert (problems[0].kind, problems[0].word, problems[0].error) == (Kind.SWARM, "failed", "no leader at all")

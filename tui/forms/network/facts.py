@@ -305,7 +305,7 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
         other = [n for n in alike if n.node_id != view.snapshot.node_id]
         if other:
             where = listing([view.snapshot.nodes[n.node_id].name for n in other if n.node_id in view.snapshot.nodes], 3)
-            yield warning(f"{where} has a local network with that name.", "NETWORK", "another name")
+            yield warning(f"{where} has a local network with that name.", "NETWORK", "use another name")
 
 
 def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
@@ -325,7 +325,7 @@ def _parents(view: FormView, request: NetworkCreate) -> Iterator[Diagnostic]:
             yield warning(
                 f"{parent} is on {listing(own, 2)}, not in {subnet}: the LAN's router would have no route to it.",
                 "subnet",
-                "the parent's subnet",
+                "use the parent's subnet",
             )
 
 

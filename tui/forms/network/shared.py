@@ -131,7 +131,9 @@ def _parent_problem(view: FormView, field: str, share: NodeAllocation, machine: 
         )
         if same_parent and (other.name in sources or not other.config_only):
             return error(
-                f"{share.parent} is already used by {other.name}, and supports only one such network.", field, "a VLAN"
+                f"{share.parent} is already used by {other.name}, and supports only one such network.",
+                field,
+                "use a VLAN",
             )
     return None
 
@@ -140,7 +142,7 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
     errors = list(check_name(view.text("NETWORK"), "NETWORK")) if view.text("NETWORK") else []
     vlan, texts = view.text("vlan"), view.list("subnet")
     if vlan and not (vlan.isdecimal() and 1 <= int(vlan[:5]) <= 4094):
-        errors.append(error(f"{vlan} is not a valid VLAN ID.", "vlan", "a number from 1 to 4094"))
+        errors.append(error(f"{vlan} is not a valid VLAN ID.", "vlan", "use a number from 1 to 4094"))
     if len(texts) > 1:
         errors.append(error("Only one subnet is allowed here.", "subnet", texts[0]))
     pool, subnet, rows = _pool(view), _subnet(view), _rows(view)
@@ -157,14 +159,14 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
         whose = f"VLAN {vlan}" if vlan else "the LAN"
         errors.append(error(f"The subnet of {whose} is unknown.", "subnet", "such as 10.30.130.0/24"))
     if pool is not None and not split_pool(pool, len(rows)):
-        errors.append(error(f"{pool} is too small for {plural(len(rows), 'node')}.", "ip-range", "a larger one"))
+        errors.append(error(f"{pool} is too small for {plural(len(rows), 'node')}.", "ip-range", "use a larger one"))
     errors += [row.problem for row in rows if row.problem is not None]
     if (
         rows
         and all(row.allocation is not None and row.allocation.skip_reason for row in rows)
         and view.gathered.extra is not None
     ):
-        errors.append(error("No node is left to create it on.", rows[0].field, "an interface, such as eth0"))
+        errors.append(error("No node is left to create it on.", rows[0].field, "use an interface, such as eth0"))
     return errors
 
 

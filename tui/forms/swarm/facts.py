@@ -227,7 +227,7 @@ def _checks(view: FormView) -> Iterator[Diagnostic]:
     facts = machine(view).facts
     port = _port(view.text("listen-addr") or "0.0.0.0:2377")
     if facts is not None and facts.tcp is not None and port in facts.tcp:
-        yield warning(f"Port {port} is in use: the manager could not listen on it.", "listen-addr", "another port")
+        yield warning(f"Port {port} is in use: the manager could not listen on it.", "listen-addr", "use another port")
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
