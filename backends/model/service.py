@@ -188,6 +188,11 @@ class Service(Value, frozen=True, kw_only=True):
         return self.update is not None and self.update.state.startswith("rollback_")
 
     @property
+    def rollback_may_help(self) -> bool:
+        """True if the last update changed the image. After a rollback, the previous image is the abandoned one."""
+        return self.previous_image not in ("", self.image) and not self.is_rolled_back
+
+    @property
     def is_job(self) -> bool:
         """True if the service is a job, whose tasks run to completion."""
         return self.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB)

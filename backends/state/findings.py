@@ -225,9 +225,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             why = why_pending(service, s)
             if why is not None and not why.fitting and why.nodes:
                 message = f"{count_of(h.running, h.wanted, 'replicas')}; no suitable node: {why.summary}"
-        # After a rollback, the previous spec is the one that was just abandoned.
-        rolled_back = service.update is not None and service.update.state.startswith("rollback")
-        if h.word in ("failing", "degraded") and service.previous_image not in ("", service.image) and not rolled_back:
+        if h.word in ("failing", "degraded") and service.rollback_may_help:
             suggestions.append("rollback")
             hint = f"roll back to {short_image(service.previous_image)}"
         if error and error in message:

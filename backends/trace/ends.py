@@ -45,6 +45,11 @@ class TraceEnd:
     """Containers behind a published port of a node."""
 
     @property
+    def is_replica(self) -> bool:
+        """True if this source or target is one replica of a service, rather than the whole service."""
+        return self.service is not None and self.key != self.service.key
+
+    @property
     def is_node(self) -> bool:
         """True if this source or target is a node, or a container or service on the host network."""
         return bool(self.endpoints) and not any(endpoint.id for endpoint in self.endpoints)

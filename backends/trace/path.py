@@ -31,9 +31,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         return failed(VIRTUAL, known)
     if call is None:
         return unknown(VIRTUAL, "could not be tested")
-    service = pair.target.service
-    is_replica = service is not None and pair.target.key != service.key
-    targets = "the service's tasks" if is_replica else plural(len(pair.target.endpoints), "running task")
+    targets = "the service's tasks" if pair.target.is_replica else plural(len(pair.target.endpoints), "running task")
     if call.result == "open":
         return passed(VIRTUAL, f"{address} forwards to {targets}", ms=call.ms)
     direct = [

@@ -49,7 +49,7 @@ def check_task(pair: Pair) -> HopOutcome:
             node=node,
         )
         return failed(TASK, fault)
-    if pair.b is not None and pair.target.key != service.key:
+    if pair.b is not None and pair.target.is_replica:
         return passed(TASK, f"running on {pair.node(pair.b)}")
     if pair.b is not None:
         desired = [task for task in tasks if task.desired_state == "running"]

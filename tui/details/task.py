@@ -136,7 +136,7 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
     if task.failed and others and changed:
         sheet.text(others)
         service = sheet.ctx.snapshot.services.get(task.service_id)
-        if service is not None:
+        if service is not None and service.rollback_may_help:
             sheet.text(("to undo  ", "muted"), command_line("docker service rollback", service.name), hang=2)
     if task.state == "pending":
         why = why_pending(task, sheet.ctx.snapshot)

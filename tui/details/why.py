@@ -222,7 +222,7 @@ def _has_run(task: Task) -> bool:
 def _suggest_commands(sheet: Sheet, service: Service, rollback_key: str, *, has_logs: bool) -> str:
     lines = [command_line("docker service logs --tail 50", service.name)] if has_logs else []
     rollback = ""
-    if service.previous_image not in ("", service.image):
+    if service.rollback_may_help:
         rollback = command_line("docker service rollback", service.name)
         lines.append(rollback)
     lines.append(command_line("docker service ps --no-trunc", service.name))

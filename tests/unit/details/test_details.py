@@ -19,6 +19,7 @@ from backends.model import (
     Mode,
     Network,
     Snapshot,
+    UpdateStatus,
 )
 from tests.unit.tables.tables_world import EVENTS, EXTRA, HOSTILE, NOW, Log, bare, hostile, render_context, world
 from tui.details.command import check_line, command_lines
@@ -319,6 +320,15 @@ def test_why_a_service_fails() -> None:
     assert detail is not None
     assert "The command exists in the image but is not executable." in text(detail)
     assert detail.command == "docker service rollback shop_worker"
+
+
+def test_why_does_not_suggest_undoing_a_rollback() -> None:
+    service = world().services["svc-shop_worker"]
+    rolled_back = msgspec.structs.replace(service, update=UpdateStatus(state="rollback_paused", started=NOW - 30))
+    snapshot = replace(world(), services=MappingProxyType({**world().services, service.id: rolled_back}))
+    detail = why(service.key, render_context(snapshot), 100)
+    assert "docker service ps" in text(detail)
+    assert "docker service rollback" not in text(detail)
 
 
 def test_only_known_errors_are_explained() -> None:
