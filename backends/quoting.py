@@ -40,7 +40,11 @@ def over_ssh(arguments: Iterable[str], command: str) -> str:
 
     ``command`` must already be shell-quoted. It is quoted again, because both the local and the remote shell parse it.
     """
-    return " ".join((command_line("ssh", *arguments), quote(command) if "'" in command else command))
+    if "'" in command:
+        # Double quotes are easier to read than escaped single quotes, but a shell expands some characters inside them.
+        is_literal = command.isascii() and command.isprintable() and not set(command) & set('"$`\\!')
+        command = f'"{command}"' if is_literal else quote(command)
+    return f"{command_line('ssh', *arguments)} {command}"
 
 
 def _escape(match: re.Match[str]) -> str:

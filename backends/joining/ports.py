@@ -177,13 +177,13 @@ def _udp(node: PortEnd, port: int, inbound: bool, received: bool, listening: str
     if sender.problem:
         return Probe(node.name, port, "udp", inbound, Reachability.UNKNOWN, sender.problem)
     if listening != "ok":
-        return Probe(node.name, port, "udp", inbound, Reachability.UNKNOWN, _listen_problem(listening))
+        return Probe(node.name, port, "udp", inbound, Reachability.UNKNOWN, _listen_problem(listening, port))
     return Probe(node.name, port, "udp", inbound, Reachability.NO, "sent, but not received")
 
 
-def _listen_problem(listening: str) -> str:
+def _listen_problem(listening: str, port: int) -> str:
     if "in use" in listening:
-        return "the engine uses the port, and testing it requires root"
+        return f"{port}/udp is in use by the engine, so testing it requires root"
     return listening or "no test listener could be started"
 
 

@@ -110,7 +110,7 @@ def _network(event: Event, lookup: ContainerLookup) -> _Description:
     if action in ("connect", "disconnect"):
         container = event.attributes.get("container", "")
         details = lookup.containers.get(container)
-        name = details.name if details is not None else container[:12]
+        name = details.name if details is not None else f"container {container[:12]}".rstrip()
         return ("ok" if action == "connect" else ""), name
     if action == "create":
         return "ok", event.attributes.get("type", "")

@@ -6,7 +6,7 @@ from typing import Literal
 
 Severity = Literal["ok", "chg", "warn", "err", "off"]
 
-#: #: The colour class of each state label.
+#: The colour class of each state label.
 SEVERITIES: dict[str, Severity] = {
     "running": "ok",
     "healthy": "ok",

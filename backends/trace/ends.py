@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snapshot, Task
 from backends.state.relations import relations
 
-#: #: Networks that assign no addresses. On ``host``, containers use their node's address.
+#: Networks that assign no addresses. On ``host``, containers use their node's address.
 _HOST, _NONE = "host", "none"
 #: States of tasks that their node has accepted but that are not running yet.
 STARTING_STATES = ("preparing", "starting")

@@ -37,6 +37,13 @@ def test_a_command_over_ssh_survives_both_shells(tmp_path: Path) -> None:
     assert arguments(f'ssh() {{ show "$1"; shift; eval "$*"; }}; {line}', tmp_path) == ["ops@a;b", "$(touch x)", "a b"]
 
 
+def test_any_word_survives_ssh_and_plain_ones_stay_readable(tmp_path: Path) -> None:
+    lines = [quoting.over_ssh(["w1"], quoting.command_line("show", f"a {piece}")) for piece in PIECES]
+    script = "\n".join(['ssh() { shift; eval "$*"; }', *lines])
+    assert arguments(script, tmp_path) == [f"a {piece}" for piece in PIECES]
+    assert quoting.over_ssh(["w1"], "join --token '<token>'") == """ssh w1 "join --token '<token>'\""""
+
+
 def test_the_comment_of_a_firewall_rule_is_not_run(tmp_path: Path) -> None:
     line = delete_rule("nat", "A;B", r'! -i br+ -m comment --comment "it\'s $(touch x) \"a\"" -j DROP')
     assert arguments(f"show {line}", tmp_path) == [

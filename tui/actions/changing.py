@@ -62,7 +62,7 @@ class LinePreview(Struct, frozen=True):
     end: int = -1
 
 
-#: #: For ``docker service`` and ``docker node`` commands, the kind that must be loaded before a preview is possible.
+#: For ``docker service`` and ``docker node`` commands, the kind that must be loaded before a preview is possible.
 _REQUIRED_KIND: Mapping[str, Kind] = MappingProxyType({"service": Kind.SERVICE, "node": Kind.NODE})
 _NEEDS_ENGINE = "The plan needs a query to the engine first."
 

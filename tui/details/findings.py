@@ -175,7 +175,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     haystack=lambda r, m: f"{r.finding.word}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.message}",
     fault=lambda r, m: r.finding.severity in ("err", "warn"),
     detail=_detail,
-    empty=("No problems.", "Nothing needs attention."),
+    empty=("No problems.", ""),
     empty_override=_empty_text,
     needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
 )

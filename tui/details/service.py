@@ -14,7 +14,7 @@ from backends.state.service_health import ServiceHealth, SlotHealth, service_hea
 from backends.state.wording import count_of, image_change, listing, short_image
 from tui.details.errors import error_block, last_log_block
 from tui.details.load import load_row, replicas_block
-from tui.details.sheet import Sheet, abbreviate_addresses, host, labelled, one_row, spaced
+from tui.details.sheet import Sheet, host, labelled, one_row, spaced
 from tui.details.spec_text import (
     capabilities,
     format_healthcheck,
@@ -272,10 +272,8 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         if h.error and h.error not in h.reason:
             rows += [((row, "err" if h.severity == "err" else ""),) for row in wrap(h.error, cells, limit=3)]
     replicas: list[Line] = []
-    slots = _in_order(h.slots, ctx.snapshot)
-    for slot, address in zip(
-        slots, abbreviate_addresses([_addresses(s.current, False) if s.current else "" for s in slots]), strict=True
-    ):
+    for slot in _in_order(h.slots, ctx.snapshot):
+        address = host(_addresses(slot.current, False)) if slot.current else ""
         node = ctx.snapshot.nodes.get(slot.node_id)
         status = task_state(slot.current, ctx) if slot.current else slot.word
         symbol = health_state(status)[0]

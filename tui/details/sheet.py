@@ -226,17 +226,6 @@ def host(address: str) -> str:
     return address.partition("/")[0]
 
 
-def abbreviate_addresses(addresses: Sequence[str]) -> list[str]:
-    """Shortens an IP address to its last part if the rest equals the previous address: ``10.0.9.5``, ``.6``."""
-    out: list[str] = []
-    before = ""
-    for address in (host(a) for a in addresses):
-        start = address.rpartition(":" if ":" in address else ".")[0]
-        out.append(last_octet(address) if start and start == before else address)
-        before = start or before
-    return out
-
-
 def last_octet(address: str) -> str:
     """Returns the last part of an address with its separator: ``.5`` for IPv4, ``:5`` for IPv6."""
     plain = host(address)

@@ -184,6 +184,8 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         return out
     row = _quorum(ctx, wide)
     if row:
+        if quorum(snapshot).held and not snapshot.manager_problem:
+            out.append(BarItem((("quorum ", "muted"),), "overview", 0 if wide else 1))
         out.append(BarItem(line(row, gap), "overview"))
     # When space runs out, a count with problems is dropped after this node's name, a healthy count before it.
     if snapshot.nodes:
@@ -230,7 +232,7 @@ def _quorum(ctx: RenderContext, wide: bool) -> Line:
     sign: Span = (sym("ok" if all_up else "look") + " ", "ok" if all_up else "warn")
     ratio = f"{status.reachable} of {status.managers}" if wide else f"{status.reachable}/{status.managers}"
     text: Span = (ratio, "" if all_up else "warn bold")
-    return line(("quorum ", "muted"), sign, text) if wide else (sign, text)
+    return sign, text
 
 
 def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wide: bool) -> Line:

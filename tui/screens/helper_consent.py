@@ -99,7 +99,7 @@ class HelperConsentDialog(Dialog):
         sheet.text(("Applies to all nodes of this Swarm until you quit.", "muted"))
         sheet.gap()
         for method, label in (
-            (None, "a helper container"),
+            (None, "via a helper container"),
             (PrivilegeMethod.SUDO, "via sudo"),
             (PrivilegeMethod.ROOT, "as root"),
         ):

@@ -160,9 +160,10 @@ def task_count(service: Service, snapshot: Snapshot) -> int:
 
 def _restart_line(config: RolloutConfig | None, name: str, count: int, total: int) -> str:
     """Describes how many of a service's tasks restart, and in what batches."""
-    tasks = (
-        f"{count} of the {total} tasks" if count < total else f"the {plural(count, 'task')}" if count else "the tasks"
-    )
+    if count < total:
+        tasks = f"{count} of the {total} tasks"
+    else:
+        tasks = {0: "the tasks", 1: "the only task"}.get(count, f"the {count} tasks")
     tasks = f"{tasks} of {name}"
     at_once = config.parallelism if config is not None else 1
     how = "all at once" if at_once == 0 else "one at a time" if at_once == 1 else f"{at_once} at a time"

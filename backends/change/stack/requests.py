@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import QUIET, Flag, FlagTable, Section, Source
 from backends.change.request import MultiTargetRequest, SingleTargetRequest
@@ -18,7 +20,7 @@ class StackDeploy(SingleTargetRequest):
         (
             Flag(
                 "compose-file",
-                types.STRINGS,
+                replace(types.STRINGS, hint="such as compose.yaml; the stack name goes last"),
                 'Path to a Compose file, or "-" to read from stdin',
                 Section.BASIC,
                 short="c",

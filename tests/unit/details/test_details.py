@@ -30,7 +30,6 @@ from tui.details.info import info
 from tui.details.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
 from tui.details.network.model import model_lines
 from tui.details.network.network import network_detail
-from tui.details.sheet import abbreviate_addresses
 from tui.details.storage import content_rows
 from tui.details.task import explain_error
 from tui.details.warnings import unusual_settings
@@ -389,12 +388,6 @@ def test_table_interest_includes_its_scope() -> None:
     assert Kind.CONTAINER not in interest_of(TABLES["services"], Location("services"), (), None, None).kinds
     # AND for all networks: only the container listing has the addresses in use
     assert Kind.CONTAINER in interest_of(TABLES["networks"], Location("networks"), (), None, None).kinds
-
-
-def test_consecutive_addresses_are_abbreviated() -> None:
-    assert abbreviate_addresses(["10.0.9.5/24", "10.0.9.6", "", "10.0.9.7", "10.0.8.1", "fd00::5", "fd00::6"]) == [
-        "10.0.9.5", ".6", "", ".7", "10.0.8.1", "fd00::5", ":6",
-    ]  # fmt: skip
 
 
 def test_unloaded_tasks_show_as_loading() -> None:

@@ -65,7 +65,7 @@ def test_problem_is_shown_with_its_fix() -> None:
     bad = row(preflight(ports=PortResults(probes(u7946="in"))))
     text = page(bad, cells=156)
     assert "1 problem" in text
-    assert "1 copy    iptables -I INPUT -p udp --dport 7946 -j ACCEPT" in text
+    assert "1: copy   iptables -I INPUT -p udp --dport 7946 -j ACCEPT" in text
     assert fixes(bad)[0] == "iptables -I INPUT -p udp --dport 7946 -j ACCEPT"
     # and each node has a row
     assert "NODE" in text

@@ -58,7 +58,7 @@ def description(
         ("container", "exec_create: sh -c ls", {}, ("", "sh -c ls")),
         ("container", "exec_die", {"exitCode": "1"}, ("", "exit 1")),
         ("network", "connect", {"container": "c" * 64}, ("ok", "web.1")),
-        ("network", "disconnect", {"container": "d" * 64}, ("", "d" * 12)),
+        ("network", "disconnect", {"container": "d" * 64}, ("", "container " + "d" * 12)),
         ("volume", "mount", {"container": "c" * 64}, ("", "web.1")),
         ("service", "create", {}, ("ok", "")),
         (

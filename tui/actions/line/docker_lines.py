@@ -130,7 +130,7 @@ _UNSUPPORTED = MappingProxyType(
         "": "push build load commit",
     }
 )
-#: #: Mutating docker commands that consist of one word, such as ``docker run`` and ``docker rmi``.
+#: Mutating docker commands that consist of one word, such as ``docker run`` and ``docker rmi``.
 _BARE = "run create start stop restart kill rm rmi pull push build tag rename update pause unpause load commit"
 BARE = frozenset(_BARE.split())
 

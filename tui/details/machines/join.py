@@ -30,18 +30,22 @@ _MARKS: Mapping[CheckState, tuple[str, str]] = MappingProxyType(
         CheckState.WAIT: ("changing", "chg"),
     }
 )
-#: (check ID, wide heading, narrow heading, wide width, narrow width).
-_COLUMNS: tuple[tuple[str, str, str, int, int], ...] = (
-    ("ssh", "SSH", "SSH", 9, 4),
-    ("engine", "ENGINE", "ENG", 12, 4),
-    ("swarm", "SWARM", "SWM", 9, 4),
-    ("name", "NAME", "NAM", 8, 4),
-    ("clock", "CLOCK", "CLK", 10, 4),
-    ("managers' port", "", "", 8, 5),
-    ("7946/tcp", "7946 TCP", "TCP", 10, 4),
-    ("7946/udp", "7946 UDP", "UDP", 10, 4),
-    ("data", "UDP", "4789", 10, 5),
-    ("modules", "MODULES", "MOD", 9, 4),
+#: (check ID, heading, width) of the columns on a wide screen.
+_WIDE_COLUMNS: tuple[tuple[str, str, int], ...] = (
+    ("ssh", "SSH", 9),
+    ("engine", "ENGINE", 12),
+    ("swarm", "SWARM", 9),
+    ("name", "NAME", 8),
+    ("clock", "CLOCK", 10),
+    ("managers' port", "", 8),
+    ("7946/tcp", "7946 TCP", 10),
+    ("7946/udp", "7946 UDP", 10),
+    ("data", "UDP", 10),
+    ("modules", "MODULES", 9),
+)
+#: A narrow screen has one column for all ports, which shows their worst result.
+_NARROW_COLUMNS = tuple(
+    (id, id.upper(), len(id) + 1) for id in ("ssh", "engine", "swarm", "name", "clock", "ports", "modules")
 )
 #: Columns whose port depends on the swarm's settings: (protocol, index of the check, default ID).
 _CONFIGURABLE_PORTS = MappingProxyType({"managers' port": ("/tcp", 0, "2377/tcp"), "data": ("/udp", -1, "4789/udp")})
@@ -139,10 +143,9 @@ def _empty_rows(ctx: RenderContext, cells: int) -> list[Line]:
 def _header(rows: Sequence[JoinCandidate], wide: bool) -> Line:
     first, role = (24, 10) if wide else (16, 8)
     out: list[Span] = [("  " + "MACHINE".ljust(first) + "ROLE".ljust(role), "muted")]
-    for id, long, short, many, few in _COLUMNS:
+    for id, heading, width in _WIDE_COLUMNS if wide else _NARROW_COLUMNS:
         port = _check_id(rows[0], id).partition("/")[0] if id in _CONFIGURABLE_PORTS else ""
-        text = f"{port} {long}".rstrip() if wide else port
-        out.append(((text if port else long if wide else short).ljust(many if wide else few), "muted"))
+        out.append((f"{port} {heading}".strip().ljust(width), "muted"))
     return tuple(out)
 
 
@@ -162,14 +165,14 @@ def _check_id(row: JoinCandidate, column: str) -> str:
 def _row(row: JoinCandidate, selected: bool, ctx: RenderContext, wide: bool, cells: int) -> Line:
     first, role = (24, 10) if wide else (16, 8)
     checks = {check.id: check for check in row.checks}
+    if ports := [check for check in row.checks if "/" in check.id]:
+        checks["ports"] = min(ports, key=lambda check: _ORDER.get(check.state, _ORDER[CheckState.UNKNOWN]))
     name_style = "strong bold" if selected else ""
     out: list[Span] = [(f"{sym('cursor')} " if selected else "  ", "accent")]
     out += fit(((row.text, name_style),), first - 1, cut="m")
     out += [(" ", ""), (row.role.ljust(role), "" if row.role == "worker" else "strong")]
-    for id, _, _, many, few in _COLUMNS:
-        check = checks.get(_check_id(row, id))
-        size = many if wide else few
-        out += fit(_cell(check, wide, row, ctx), size - 1)
+    for id, _, width in _WIDE_COLUMNS if wide else _NARROW_COLUMNS:
+        out += fit(_cell(checks.get(_check_id(row, id)), wide, row, ctx), width - 1)
         out.append((" ", ""))
     out += status_line(row, short=not wide)
     return cut_line(tuple(out), cells)
@@ -263,7 +266,7 @@ def _findings(row: JoinCandidate, cells: int) -> list[Line]:
             out.append(line(head if index == 0 else " " * 14, text))
         if check.fix:
             number += 1
-            shown = line(" " * 14, (f"{number} ", "strong bold"), ("copy    ", "muted"), (check.fix, "accent"))
+            shown = line(" " * 14, (f"{number}: ", "strong bold"), ("copy   ", "muted"), (check.fix, "accent"))
             out += wrap_line(shown, cells, indent=24)
     return out
 

@@ -10,7 +10,7 @@ from backends.state.relations import relations
 from backends.state.wording import listing
 from tui.details.network.driver_facts import driver_fact
 from tui.details.network.endpoint import EndpointRow, endpoint_state_line, endpoints_of
-from tui.details.sheet import Sheet, abbreviate_addresses, host, one_row, spaced
+from tui.details.sheet import Sheet, host, one_row, spaced
 from tui.look.symbols import gauge, health_state, state, sym
 from tui.tables.spec import Detail, RenderContext
 from tui.text.ago import ago, number, plural
@@ -214,10 +214,7 @@ def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ..
     related = relations(ctx.snapshot)
     services = [s.name for s in related.services_on(network)]
     endpoints = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
-    ends = [
-        f"{r.name} {address}"
-        for r, address in zip(endpoints, abbreviate_addresses([r.ipv4 for r in endpoints]), strict=True)
-    ]
+    ends = [f"{r.name} {host(r.ipv4)}" for r in endpoints]
     bar: Line = ()
     if use.size:
         tone = {"filling": "warn", "failing": "err"}.get(h.word, "")
